@@ -128,8 +128,9 @@ export type { AuditedTable, TableAuditOptions } from './tables/read/audit.ts';
 export type { ManyRows } from './tables/read/many-rows.ts';
 export type { OutcomeProof } from './tables/read/outcome-proof.ts';
 export type { RangeOptions, RowRange } from './tables/read/range.ts';
-export type { TableRefusal, TableVersion, VerifiedRow } from './tables/read/read.ts';
+export type { TableRefusal, VerifiedRow } from './tables/read/read.ts';
 export type { RowStatement } from './tables/read/statements.ts';
+export type { TableVersion } from './tables/read/version.ts';
 export type { TableEntry } from './tables/session.ts';
 export {
   type NewTable,

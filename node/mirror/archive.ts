@@ -9,7 +9,7 @@ import { type BuiltVersion, buildVersion } from '../client/feed/replica.ts';
 import { pagedVersion } from '../client/tables/legacy/paged-version.ts';
 import { type ManyRows, type ProvableVersion, proveRows } from '../client/tables/read/many-rows.ts';
 import { trieVersion } from '../client/tables/read/trie-version.ts';
-import type { VersionPages } from '../client/tables/read/version.ts';
+import type { OpenedPages } from '../client/tables/read/version.ts';
 import type { TableSession } from '../client/tables/session.ts';
 import { StorageError } from '../validator/storage/error.ts';
 import { TableError } from '../verifier/tables/error.ts';
@@ -103,7 +103,7 @@ export async function rebuild(
   const build = async (cid: Uint8Array | null): Promise<BuiltVersion | null> => {
     if (cid === null || formatOf({ root: cid }) === 1) return cid && buildVersion(lines, cid, null);
     const added = await tries.add(lines, await storedSeparator(database, prefix, version));
-    return sameBytes(added, cid) ? { trie: tries.view(cid) } : null;
+    return sameBytes(added, cid) ? { format: 2, trie: tries.view(cid) } : null;
   };
   const built = await scanning(database, () => build(parseCid(root))).catch((error: unknown) => {
     if (error instanceof InvalidRow || error instanceof SyntaxError) return null;
@@ -115,8 +115,9 @@ export async function rebuild(
   return built;
 }
 
-async function readerOf(built: BuiltVersion, tries: StoredTries): Promise<VersionPages> {
-  if ('trie' in built) return trieVersion(async (_, view) => view ?? tries.view(built.trie.root));
+async function readerOf(built: BuiltVersion, tries: StoredTries): Promise<OpenedPages> {
+  if (built.format === 2)
+    return trieVersion(async (_, view) => view ?? tries.view(built.trie.root));
   const { blobs, pages } = built;
   const page = async (index: number) => blobs.get(pages[index]!.cid) ?? new Uint8Array(0);
   return pagedVersion({ pages, page });

@@ -13,8 +13,10 @@
  *
  * The only evidence that is stored is one state proof for each version, and a proved head every hour.
  */
+
 import { sameBytes } from '../../protocol/bytes.ts';
 import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
+import { formatOf } from '../../protocol/table/encoding/format.ts';
 import { backoffMs, wait } from '../base/async.ts';
 import {
   type FeedOptions,
@@ -216,7 +218,7 @@ async function follow(
     const { version, kind, separator } = next;
     await inTransaction(database, 'write', async () => {
       await store(database, { ...entry, version: progress.version }, next);
-      if (separator !== undefined && ['snapshot', 'delete', 'conversion'].includes(kind))
+      if (formatOf(next) === 2 && ['snapshot', 'delete', 'conversion'].includes(kind))
         await storeSeparator(database, prefix, version, separator);
     });
     memory.first ??= version;
@@ -250,7 +252,7 @@ async function checkpointOf(
     isGap(error) ? null : Promise.reject(error),
   );
   // An empty version that has no proof may have had any separator.
-  const isEmptyTrie = 'trie' in built && built.trie.top === null;
+  const isEmptyTrie = built.format === 2 && built.trie.top === null;
   const isSame =
     proved === null || sameBytes(proved.root, root) || (proved.proof === null && isEmptyTrie);
   if (!isSame) throw damaged(`the rows are not those of version ${version}`);
@@ -270,7 +272,7 @@ function* chunksOf<T>(all: Iterable<T>): Generator<readonly T[]> {
 async function store(
   database: MirrorDatabase,
   { address, prefix, version: last }: MirrorEntry,
-  next: FeedVersion & { readonly separator: string | null | undefined },
+  next: FeedVersion,
 ): Promise<void> {
   const { version, kind, timeMs, orders } = next;
   const [moved] = await database.query<Pick<MirrorEntry, 'format'>>(
@@ -278,7 +280,7 @@ async function store(
     [version, address, last],
   );
   if (moved === undefined) throw otherVersionError(await storedVersion(database, address), last);
-  const format = next.separator === undefined ? moved.format : mirrorFormats.trie;
+  const format = formatOf(next) === 1 ? moved.format : mirrorFormats.trie;
   if (format !== moved.format) await upgradeMirror(database, prefix);
   const insert = (
     name: string,

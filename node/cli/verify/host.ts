@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { nativeSha256, nativeSuite } from '../../base/crypto.ts';
 import { reexecuteStages } from '../../client/engines/engines.ts';
-import type { TableVersion } from '../../client/tables/read/read.ts';
+import type { OpenedPages } from '../../client/tables/read/version.ts';
 import { type HashedFile, hashedFile, type OutputCopy } from '../../engines/outputs/compare.ts';
 import { isPlainPath, isPrefix } from '../../engines/outputs/files.ts';
 import { pythonTools } from '../../engines/python/receipt/tools.ts';
@@ -29,7 +29,7 @@ export function commandHost(node: NodeValues, context: Context): CommandHost {
   installSha256(nativeSha256);
   let started: Promise<FiledExecutor> | undefined;
   const sandbox = (): Promise<FiledExecutor> => (started ??= sandboxFor(context));
-  const opened = new Map<SavedVersion, Promise<TableVersion>>();
+  const opened = new Map<SavedVersion, Promise<OpenedPages>>();
   return {
     ...executorHost(sandbox, context.signal),
     suite: nativeSuite,
@@ -47,7 +47,7 @@ async function openOnNode(
   version: SavedVersion,
   node: NodeValues,
   context: Context,
-): Promise<TableVersion> {
+): Promise<OpenedPages> {
   const { tableEndpoints } = await import('../../client/tables/endpoints.ts');
   const { openVersion } = await import('../../client/tables/read/read.ts');
   const ask = tableEndpoints(await openClient(node, context), { signal: context.signal });

@@ -71,7 +71,7 @@ export async function* followFeed(
   table: Uint8Array,
   source: FeedSource,
   options: FeedOptions,
-): AsyncGenerator<FeedVersion & { readonly separator: string | null | undefined }> {
+): AsyncGenerator<FeedVersion & { readonly separator: string | null }> {
   const { signal } = session;
   const replica = new Replica(source, options.after?.built, options.makeTries);
   const programs = programLoader(session, source);

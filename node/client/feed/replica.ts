@@ -1,6 +1,6 @@
 /** A follower's copy of a table, which can change its format from one version to the next. */
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { formatOf, type TableFormat } from '../../../protocol/table/encoding/format.ts';
 import type { TablePage } from '../../../protocol/table/legacy/page.ts';
 import { InvalidRow } from '../../../protocol/table/row.ts';
 import type { TrieView } from '../../../protocol/table/trie/view.ts';
@@ -19,8 +19,8 @@ import type { FeedSource } from './source.ts';
 import { TrieReplica } from './trie-replica.ts';
 
 export type BuiltVersion =
-  | { readonly blobs: TableBlobs; readonly pages: readonly TablePage[] }
-  | { readonly trie: TrieView };
+  | { readonly format: 1; readonly blobs: TableBlobs; readonly pages: readonly TablePage[] }
+  | { readonly format: 2; readonly trie: TrieView };
 
 /** Builds a version from all of its rows. Returns null unless they have this root. */
 export async function buildVersion(
@@ -31,11 +31,11 @@ export async function buildVersion(
   try {
     if (formatOf({ root }) === 2) {
       const trie = await packedTrieOf(chunks, separator);
-      return sameBytes(trie.root, root) ? { trie } : null;
+      return sameBytes(trie.root, root) ? { format: 2, trie } : null;
     }
     const blobs = new TableBlobs();
     const built = await buildPages(chunks, blobs);
-    return sameBytes(built.root, root) ? { blobs, pages: built.pages } : null;
+    return sameBytes(built.root, root) ? { format: 1, blobs, pages: built.pages } : null;
   } catch (error) {
     if (error instanceof InvalidRow) return null;
     throw error;
@@ -51,23 +51,24 @@ export class Replica {
   readonly #tries: TrieFormatReplica;
 
   constructor(source: FeedSource, built?: BuiltVersion, makeTries?: TrieReplicaMaker) {
-    this.blobs = built && 'blobs' in built ? built.blobs : new TableBlobs();
+    this.blobs = built?.format === 1 ? built.blobs : new TableBlobs();
     this.#paged = new PagedReplica(source, this.blobs);
     this.#tries =
       makeTries?.(source, this.blobs) ??
-      new TrieReplica(source, this.blobs, built && 'trie' in built ? built.trie : undefined);
+      new TrieReplica(source, this.blobs, built?.format === 2 ? built.trie : undefined);
   }
 
-  #formatOf({ root }: VersionName): FormatReplica {
-    return formatOf({ root }) === 2 ? this.#tries : this.#paged;
+  #replicaOf(at: VersionName): FormatReplica {
+    const replicas: Record<TableFormat, FormatReplica> = { 1: this.#paged, 2: this.#tries };
+    return replicas[formatOf(at)];
   }
 
   readonly run: FormatReplica['run'] = (at, work, sandbox) =>
-    this.#formatOf(at).run(at, work, sandbox);
+    this.#replicaOf(at).run(at, work, sandbox);
 
-  /** Undefined in format 1. */
-  async separatorAt(at: VersionName): Promise<string | null | undefined> {
-    return formatOf(at) === 2 ? (await this.#tries.trieAt(at)).separator : undefined;
+  /** Null in format 1, which has no separator. */
+  async separatorAt(at: VersionName): Promise<string | null> {
+    return formatOf(at) === 2 ? (await this.#tries.trieAt(at)).separator : null;
   }
 
   async isEmpty(at: VersionName): Promise<boolean> {
@@ -77,18 +78,19 @@ export class Replica {
 
   /** The root of the same rows in format 2, without a separator. */
   convert(at: VersionName): Promise<Uint8Array> {
-    return this.#tries.add(this.#formatOf(at).lines(at), null);
+    return this.#tries.add(this.#replicaOf(at).lines(at), null);
   }
 
   /** The result can be read until the next `keepOnly`. */
   async compare(from: VersionName, to: VersionName): Promise<Iterable<TextChange>> {
     const separator = await this.separatorAt(to);
-    const replica = this.#formatOf(to);
+    const replica = this.#replicaOf(to);
     // With another format or separator, the two versions share nothing until one of them is rebuilt.
-    const root =
-      separator === (await this.separatorAt(from))
-        ? from.root
-        : await replica.add(this.#formatOf(from).lines(from), separator ?? null);
+    const isSameLayout =
+      formatOf(from) === formatOf(to) && separator === (await this.separatorAt(from));
+    const root = isSameLayout
+      ? from.root
+      : await replica.add(this.#replicaOf(from).lines(from), separator);
     return replica.compare({ version: from.version, root }, to);
   }
 

@@ -1,7 +1,6 @@
 /** Formats tables and their transitions for the command line and the explorer. */
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
-import { formatOfSize } from '../../../protocol/table/encoding/rounds.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
 import type { PiecesDone } from './write/follow.ts';
@@ -15,13 +14,15 @@ export function versionText({
   rows,
   pages,
 }: NonNullable<TransitionView['after']>): string {
-  const stored = formatOfSize({ pages }) === 1 ? ` in ${howMany(pages, 'page')}` : '';
+  const stored = pages > 0 ? ` in ${howMany(pages, 'page')}` : '';
   return `version ${version}, ${howMany(rows, 'row')}${stored}`;
 }
 
-export function formatText(table: Pick<TableView, 'pages' | 'separator'>): string {
-  const { separator } = table;
-  return `${formatOfSize(table)}${separator ? `, with the separator ${JSON.stringify(separator)}` : ''}`;
+export function formatText({
+  tableFormat = 1,
+  separator,
+}: Pick<TableView, 'tableFormat' | 'separator'>): string {
+  return `${tableFormat}${separator ? `, with the separator ${JSON.stringify(separator)}` : ''}`;
 }
 
 export function stageText({

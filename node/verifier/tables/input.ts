@@ -6,7 +6,8 @@
  *
  * - `rows-file.ts` reads JSON (`json-file.ts`) or any format of the reader (`tabular-file.ts`).
  * - `batch.ts` validates rows and messages as the seats will.
- * - `pages.ts` reads the pages of a version in order. `trie-input.ts` has what differs in table format 2.
+ * - `pages.ts` reads the pages of a version in order. `trie-input.ts` divides a version into pages, and
+ *   `legacy/paged-input.ts` does that for table format 1.
  *
  * The input derived from a version must never change, because receipts are compared with it.
  */
@@ -21,22 +22,14 @@ import {
   uint,
 } from '../../../protocol/codec/schema.ts';
 import { textEnd } from '../../../protocol/json.ts';
-import { listBlob, listBlobBytesMax, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import {
   isAboutRow,
   isTableProof,
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
-import { formatOf } from '../../../protocol/table/encoding/format.ts';
-import {
-  pageCodec,
-  pageLimits,
-  pagesOfList,
-  splitPage,
-  type TablePage,
-  writePages,
-} from '../../../protocol/table/legacy/page.ts';
+import { formatOf, type TableFormat } from '../../../protocol/table/encoding/format.ts';
 import {
   bytesOfLines,
   compareKeys,
@@ -46,11 +39,20 @@ import {
 } from '../../../protocol/table/row.ts';
 import { oneLine } from '../../base/text.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
-import { driveTable, TableBlobs } from '../../program/local-table.ts';
 import { checkedKey, checkedValue, keyTwice, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
-import { type PageSource, pagesOf } from './pages.ts';
-import { encodeOutline, readOutline, type TrieLayout, trieVersionOfLines } from './trie-input.ts';
+import { pagedInput, pagedLayout } from './legacy/paged-input.ts';
+import {
+  type InputFormat,
+  type PageSource,
+  pagesOf,
+  type RebuiltVersion,
+  type TableLayout,
+  type VersionLayout,
+} from './pages.ts';
+import { trieInput } from './trie-input.ts';
+
+const inputFormats: Record<TableFormat, InputFormat> = { 1: pagedInput, 2: trieInput };
 
 export type InputVersion = PageSource & { readonly name: string };
 
@@ -149,25 +151,22 @@ const savedCodec: Codec<ShapeOf<typeof savedShape>> = codec(
 export function saveVersions(
   versions: readonly (VersionLayout & { readonly proof: Uint8Array })[],
 ): Uint8Array {
-  const tables = versions.map(({ proof, pages, trie }) => {
+  const tables = versions.map(({ proof, pages, layout }) => {
     const { state, about } = tableProofCodec.decode(proof);
     return {
       proof: isAboutRow(about) ? state : proof,
-      list: trie ? encodeOutline(trie, pages) : listBlob(pages.map(pageCodec.encode)).bytes,
+      list: inputFormats[layout.format].encodeList({ pages, layout }),
     };
   });
   // Earlier releases can read a file that has only receipts.
   const pagedVersion = tables.every(({ proof }) => isTableProof(proof)) ? 1 : 2;
-  const version = versions.some(({ trie }) => trie !== undefined) ? 3 : pagedVersion;
+  const version = versions.some(({ layout }) => layout.format === 2) ? 3 : pagedVersion;
   return savedCodec.encode({ magic, version, tables });
 }
 
-type VersionLayout = { readonly pages: readonly TablePage[]; readonly trie?: TrieLayout };
-
 /** Null unless the list of a side file matches the root. */
 export function savedLayout(root: Uint8Array, list: Uint8Array): VersionLayout | null {
-  if (formatOf({ root }) === 2) return readOutline(root, list);
-  return verifyListBlob(root, list) === null ? null : { pages: pagesOfList(root, list) };
+  return inputFormats[formatOf({ root })].readList(root, list);
 }
 
 export type SavedVersion = VersionLayout & {
@@ -201,11 +200,9 @@ export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>
   return tryDecode(savedCodec, bytes)?.tables ?? null;
 }
 
-export type RebuiltVersion = PageSource & { readonly root: Uint8Array };
-
 /** Rebuilds the pages of format 1 from exported rows. */
 export async function versionOfRows(given: Streamed<TableRow>): Promise<RebuiltVersion> {
-  return versionOfLines(await linesOfRows(given));
+  return versionOfLines(await linesOfRows(given), pagedLayout);
 }
 
 /**
@@ -224,15 +221,10 @@ export async function linesOfRows(given: Streamed<TableRow>): Promise<readonly s
   });
 }
 
-/** Rebuilds the pages in memory. The rows and the table's format alone determine them. */
-export async function versionOfLines(
+/** Rebuilds the pages in memory. The rows and the layout alone determine them. */
+export function versionOfLines(
   sorted: readonly string[],
-  trie?: TrieLayout,
+  layout: TableLayout,
 ): Promise<RebuiltVersion> {
-  if (trie !== undefined) return trieVersionOfLines(sorted, trie);
-  const host = { blobs: new TableBlobs(), sandbox: null };
-  const drafts = await driveTable(splitPage('', sorted, pageLimits), host);
-  const pages = await driveTable(writePages(drafts), host);
-  const page = async (index: number) => drafts[index]!.blob;
-  return { root: listBlob(pages.map(pageCodec.encode)).cid, pages, page };
+  return inputFormats[layout.format].rebuild(sorted, layout);
 }

@@ -1,4 +1,5 @@
-/** Reads the pages of a table's version in order. */
+/** Describes the pages of a table's version in either format, and reads them in order. */
+import type { TableFormat } from '../../../protocol/table/encoding/format.ts';
 import type { TablePage } from '../../../protocol/table/legacy/page.ts';
 
 /** Number of pages that are fetched concurrently. */
@@ -7,6 +8,20 @@ const aheadCount = 8;
 export type PageSource = {
   readonly pages: readonly TablePage[];
   readonly page: (index: number) => Promise<Uint8Array>;
+};
+
+/** What decides the pages of a version, apart from its rows. Format 1 has no separator. */
+export type TableLayout = { readonly format: TableFormat; readonly separator: string | null };
+export type VersionLayout = Pick<PageSource, 'pages'> & { readonly layout: TableLayout };
+export type RebuiltVersion = PageSource & { readonly root: Uint8Array };
+
+/** How a format lists its pages in a side file, and divides rows among them. */
+export type InputFormat = {
+  readonly encodeList: (version: VersionLayout) => Uint8Array;
+  /** Null unless the list matches the root, and shows all its pages. */
+  readonly readList: (root: Uint8Array, list: Uint8Array) => VersionLayout | null;
+  /** @param sorted - The lines of all rows, in key order. */
+  readonly rebuild: (sorted: readonly string[], layout: TableLayout) => Promise<RebuiltVersion>;
 };
 
 /** Yields the pages in order, prefetching a few. */

@@ -26,7 +26,6 @@ import { TableError } from './error.ts';
 import {
   type InputVersion,
   linesOfRows,
-  type RebuiltVersion,
   readSavedVersions,
   type SavedVersion,
   savedLayout,
@@ -34,6 +33,7 @@ import {
   versionText,
 } from './input.ts';
 import { exportedRows } from './json-file.ts';
+import type { RebuiltVersion } from './pages.ts';
 import { idText } from './table-facts.ts';
 
 /** The check of the side file and of the exports. */
@@ -187,12 +187,13 @@ async function matchingVersions(
   versions: readonly SavedVersion[],
   lines: readonly string[],
 ): Promise<ReadonlyMap<SavedVersion, RebuiltVersion>> {
-  const rebuilt = new Map<string | null | undefined, RebuiltVersion>();
+  const rebuilt = new Map<string, RebuiltVersion>();
   const matching = new Map<SavedVersion, RebuiltVersion>();
   for (const version of versions) {
-    const { trie, root } = version;
-    const made = rebuilt.get(trie?.separator) ?? (await versionOfLines(lines, trie));
-    rebuilt.set(trie?.separator, made);
+    const { layout, root } = version;
+    const name = JSON.stringify([layout.format, layout.separator]);
+    const made = rebuilt.get(name) ?? (await versionOfLines(lines, layout));
+    rebuilt.set(name, made);
     if (sameBytes(root, made.root)) matching.set(version, made);
   }
   return matching;

@@ -1,4 +1,5 @@
 /** The worker that reads tables and lanes. What it returns is verified, unless it says otherwise. */
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import '../zod-setup.ts';
 
 import { searchedInputBytesMax } from '../../../node/api-schema/routes/tables.ts';
@@ -68,7 +69,7 @@ const tasks = {
       version,
       lossExponent,
       adversary,
-      format: formatText(head),
+      format: formatText({ ...head, tableFormat: formatOf(head) }),
       rowCount: head.rows,
       bytes: head.bytes,
       owners: (control?.owners ?? [head.owner]).map(hex),

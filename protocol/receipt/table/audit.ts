@@ -300,15 +300,13 @@ function checkRow(
   about: About<'row' | 'trieRow'>,
   trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedOfTable> {
-  const { value, ...outcome } =
-    about.kind === 'row'
-      ? checkPage(shown.head, about, trace)
-      : checkTrieRows(shown.head.root, about.witness, [about.key], trace);
-  const row = value && ('value' in value ? value : value[0]!);
-  return {
-    ...outcome,
-    value: row && { ...shown, value: row.value },
-  } as CheckOutcome<ProvedOfTable>;
+  const { head } = shown;
+  if (about.kind === 'row') {
+    const { value, ...outcome } = checkPage(head, about, trace);
+    return { ...outcome, value: value && { ...shown, ...value } };
+  }
+  const { value: rows, ...outcome } = checkTrieRows(head.root, about.witness, [about.key], trace);
+  return { ...outcome, value: rows && { ...shown, ...rows[0] } };
 }
 
 /** The error bound of what a file proves. It starts over when a table is deleted and recreated. */

@@ -78,10 +78,18 @@ export function issueTrieRowsProof(fields: Omit<TrieRowsProof, 'magic' | 'versio
   return trieRowsCodec.encode({ ...fields, magic: tableProofMagic, version: trieRowsVersion });
 }
 
+type DecodedRowsProof =
+  | (RowsProof & { readonly format: 1 })
+  | (TrieRowsProof & { readonly format: 2 });
+
 /** A proof of rows in either table format; null if it is damaged. */
-export function decodeRowsProof(bytes: Uint8Array): RowsProof | TrieRowsProof | null {
-  const isTrie = frontVersion(bytes, tableProofMagic) === trieRowsVersion;
-  return isTrie ? tryDecode(trieRowsCodec, bytes) : tryDecode(rowsProofCodec, bytes);
+export function decodeRowsProof(bytes: Uint8Array): DecodedRowsProof | null {
+  if (frontVersion(bytes, tableProofMagic) === trieRowsVersion) {
+    const file = tryDecode(trieRowsCodec, bytes);
+    return file && { ...file, format: 2 };
+  }
+  const file = tryDecode(rowsProofCodec, bytes);
+  return file && { ...file, format: 1 };
 }
 
 /** Whether a file starts like a proof of rows. */
@@ -94,7 +102,7 @@ export function isRowsProof(bytes: Uint8Array): boolean {
 export function otherRowCount(proof: Uint8Array, provedCount: number): number {
   if (isRowsProof(proof)) {
     const file = decodeRowsProof(proof)!;
-    if ('witness' in file) return 0;
+    if (file.format === 2) return 0;
     return file.pages.reduce((sum, { page }) => sum + page.rows, -provedCount);
   }
   const { about } = tableProofCodec.decode(proof);
@@ -221,10 +229,14 @@ export function checkVersion(
 }
 
 function checkRows(
-  file: RowsProof | TrieRowsProof,
+  file: DecodedRowsProof,
   root: Uint8Array,
   trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedRows['rows']> {
-  if ('witness' in file) return checkTrieRows(root, file.witness, file.keys, trace);
-  return checkPagedRows(root, file, trace);
+  switch (file.format) {
+    case 2:
+      return checkTrieRows(root, file.witness, file.keys, trace);
+    case 1:
+      return checkPagedRows(root, file, trace);
+  }
 }

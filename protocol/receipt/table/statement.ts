@@ -166,20 +166,21 @@ export const trieStatementRequestCodec: Codec<TrieStatementRequest> = /* @__PURE
 
 /** The part of a request that proves its rows, in either table format. */
 export type RequestedRows =
-  | Pick<StatementRequest, 'pageCount' | 'page' | 'key'>
-  | Pick<TrieStatementRequest, 'witness' | 'key'>;
+  | ({ readonly format: 1 } & Pick<StatementRequest, 'pageCount' | 'page' | 'key'>)
+  | ({ readonly format: 2 } & Pick<TrieStatementRequest, 'witness' | 'key'>);
+type AnyStatementRequest = Pick<StatementRequest, keyof typeof requestFields> & RequestedRows;
 
-export function encodeStatementRequest(
-  request: StatementRequest | TrieStatementRequest,
-): Uint8Array {
-  return 'witness' in request
+export function encodeStatementRequest(request: AnyStatementRequest): Uint8Array {
+  return request.format === 2
     ? trieStatementRequestCodec.encode(request)
     : statementRequestCodec.encode(request);
 }
 
 /** @throws ProtocolError */
-export function decodeStatementRequest(bytes: Uint8Array): StatementRequest | TrieStatementRequest {
-  return tryDecode(trieStatementRequestCodec, bytes) ?? statementRequestCodec.decode(bytes);
+export function decodeStatementRequest(bytes: Uint8Array): AnyStatementRequest {
+  const request = tryDecode(trieStatementRequestCodec, bytes);
+  if (request !== null) return { ...request, format: 2 };
+  return { ...statementRequestCodec.decode(bytes), format: 1 };
 }
 
 /** They are sorted by their salts, so that an index says nothing about the other keys. */
@@ -213,7 +214,7 @@ export function deriveClaim(
   // A failed transition names the program that its writer asked for, which need not be the table's.
   if (fromMs === null)
     return fails('AUDIT_TABLE', `the transition that made version ${version} is not proved`);
-  const lines = 'witness' in request ? witnessedLines(root, request) : provedLines(root, request);
+  const lines = request.format === 2 ? witnessedLines(root, request) : provedLines(root, request);
   if (lines.value === null) return { ...lines, value: null };
   const { owner, name, lossExponent, adversary, program, control } = entry;
   const isConverted = 'isEdit' in entry && isConversion(entry);

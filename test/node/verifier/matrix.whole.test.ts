@@ -9,7 +9,11 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type VerifyOptions, type VerifyReport, verify } from '../../../node/client/index.ts';
-import { readSavedVersions, saveVersions } from '../../../node/verifier/tables/input.ts';
+import {
+  readSavedVersions,
+  savedLayout,
+  saveVersions,
+} from '../../../node/verifier/tables/input.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { genesisCodec, seatSetHash } from '../../../protocol/ledger/genesis.ts';
@@ -35,7 +39,6 @@ import {
 } from '../../../protocol/receipt/table/statement.ts';
 import { devSeatKeys } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { pagesOfList } from '../../../protocol/table/legacy/page.ts';
 import { unpackRelease } from '../../fixtures/release-0.2-second/unpack.ts';
 import { newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { devWorld } from '../../support/ledger/world.ts';
@@ -78,7 +81,7 @@ function versionsIn(name: string) {
   return readSavedVersions(read(name))!.map(({ proof, list }) => {
     const { proved } = auditTableProof(proof, devTrust);
     const { root } = entryOf(proved!);
-    return { proof, pages: pagesOfList(root, list) };
+    return { proof, ...savedLayout(root, list)! };
   });
 }
 
@@ -173,7 +176,13 @@ function statementOfRow(): Request {
   );
   const head = tableHeadCodec.decode(value!);
   const { kind: _, key: row, ...page } = about as Extract<typeof about, { kind: 'row' }>;
-  const asked = { seed: renewed.network, pageCount: head.pages, page, key: row };
+  const asked = {
+    format: 1,
+    seed: renewed.network,
+    pageCount: head.pages,
+    page,
+    key: row,
+  } as const;
   const { claim: derived, leaves } = deriveClaim(head.version, asked, [{ ...final, key, value }])
     .value!;
   const claim = { ...derived, seatSet: final.seatSetHash, root: listRoot(leaves) };

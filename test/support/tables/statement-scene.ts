@@ -29,7 +29,7 @@ export function statementScene(adversary?: AdversaryName) {
   const requestFor = (proof: Uint8Array, key: string | null) => {
     const { state, later, tableVersion, pageCount, pages } = rowsProofCodec.decode(proof);
     const proofs = [state, ...(later ? [later] : [])].map(stateProofCodec.decode);
-    const asked = { seed, pageCount, page: pages[0]!, key };
+    const asked = { format: 1, seed, pageCount, page: pages[0]!, key } as const;
     const dated = proofs.map((one) => ({ ...one, network, timeMs: one.final.timeMs }));
     const derived = deriveClaim(tableVersion, asked, dated).value!;
     const entries = proofs.map(({ final: { height }, key, value, mapProof }) => ({

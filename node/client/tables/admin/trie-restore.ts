@@ -37,7 +37,7 @@ export async function* trieTasks(
   const { version, root, separator = null } = head;
   const own: TrieView[] = [];
   for await (const lines of copies)
-    own.push(new TrieView(separator, trieOf(rowsInPathOrder(lines, { separator }))));
+    own.push(new TrieView(separator, trieOf(rowsInPathOrder(lines, separator))));
   const exported = (stub: TrieNode): TrieNode | null =>
     own
       .flatMap((copy) => copy.pieces(spanQuery(grains.whole, spanOf(stub))))

@@ -12,10 +12,12 @@ import {
   type TableRow,
 } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { type RebuiltVersion, versionOfLines } from '../../../verifier/tables/input.ts';
+import { versionOfLines } from '../../../verifier/tables/input.ts';
+import { pagedLayout } from '../../../verifier/tables/legacy/paged-input.ts';
+import type { RebuiltVersion } from '../../../verifier/tables/pages.ts';
 import { copiesOf } from '../admin/export-copies.ts';
 import type { PageTask } from '../admin/trie-restore.ts';
-import { openVersion, type TableVersion, type VersionName } from '../read/version.ts';
+import { type OpenedPages, openVersion, type VersionName } from '../read/version.ts';
 import type { TableSession } from '../session.ts';
 
 type PageOffer = readonly [index: number, bytes: Uint8Array];
@@ -27,7 +29,7 @@ const nothing = new Uint8Array(0);
  * The rows can be several exports, one after another, and each gets its chance to match a page.
  */
 async function* pagesOfRows(
-  { pages, find }: TableVersion,
+  { pages, find }: OpenedPages,
   rows: Streamed<TableRow>,
 ): AsyncGenerator<PageOffer> {
   /** For each page without a match, the lines of the keys that were read last, in that order. */
@@ -65,7 +67,7 @@ async function rebuiltVersion(
   root: Uint8Array,
 ): Promise<RebuiltVersion | null> {
   for await (const lines of copiesOf(rows)) {
-    const rebuilt = await versionOfLines(lines);
+    const rebuilt = await versionOfLines(lines, pagedLayout);
     if (sameBytes(rebuilt.root, root)) return rebuilt;
   }
   return null;

@@ -1,21 +1,57 @@
 /** Reads a version of a table in format 1, through its list of pages. */
-import { sameBytes } from '../../../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
-import { blobCid, verifyListBlob } from '../../../../protocol/merkle/blob.ts';
+import { blobCid, listBlob, verifyListBlob } from '../../../../protocol/merkle/blob.ts';
+import { hashedList } from '../../../../protocol/merkle/list.ts';
 import { issueRowsProof, pagesOfKeys } from '../../../../protocol/receipt/table/legacy/issue.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
-import { pageFinder, pagesOfList, rowInPage } from '../../../../protocol/table/legacy/page.ts';
+import {
+  pageCodec,
+  pageFinder,
+  pagesOfList,
+  rowInPage,
+} from '../../../../protocol/table/legacy/page.ts';
 import { InvalidRow, linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { mapLimit } from '../../../base/async.ts';
+import type { TableRead } from '../../../program/local-table.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
-import type { PageSource } from '../../../verifier/tables/pages.ts';
+import { pagedLayout } from '../../../verifier/tables/legacy/paged-input.ts';
+import { type PageSource, pagesOf } from '../../../verifier/tables/pages.ts';
 import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
-import type { VersionName, VersionPages } from '../read/version-reader.ts';
+import type { FormatReader, OpenedPages, VersionName } from '../read/version-reader.ts';
+import { rowsOfChangedPages, writtenPages } from './paged-changes.ts';
 
 const concurrentPageCount = 8;
 const cachedPageCount = 64;
 
-export async function remotePages(
+const openPages: FormatReader['openPages'] = async (ask, table, name) =>
+  pagedVersion(await remotePages(ask, table, name));
+
+export const pagedReader: FormatReader = {
+  openPages,
+  openRows: openPages,
+  async *compare(ask, table, name, later) {
+    const open = (one: VersionName) => openPages(ask, table, one);
+    yield* rowsOfChangedPages(...(await Promise.all([open(name), open(later)])));
+  },
+  startRun: async (ask, table, name, blobs) => {
+    const before = await openPages(ask, table, name);
+    const { pages, page } = before;
+    blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, name.root);
+    const indexes = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
+    const fetch = async ({ cids }: TableRead): Promise<void> => {
+      const wanted = cids.flatMap((cid) => indexes.get(hex(cid)) ?? []);
+      const some = {
+        pages: wanted.map((at) => pages[at]!),
+        page: (at: number) => page(wanted[at]!),
+      };
+      for await (const bytes of pagesOf(some)) blobs.put(bytes);
+    };
+    return { fetch, writtenRows: ({ root }) => writtenPages(before, root, blobs) };
+  },
+};
+
+async function remotePages(
   ask: TableEndpoints,
   table: Uint8Array,
   { version, root }: VersionName,
@@ -52,7 +88,7 @@ function hasLines(page: Uint8Array, count: number): boolean {
   }
 }
 
-export function pagedVersion({ pages, page }: PageSource): VersionPages {
+export function pagedVersion({ pages, page }: PageSource): OpenedPages {
   const find = pageFinder(pages);
   /** The rounds of a sample read the same pages again. */
   const cache = recent<Uint8Array>(cachedPageCount);
@@ -66,11 +102,18 @@ export function pagedVersion({ pages, page }: PageSource): VersionPages {
     const found = await mapLimit(indexes, concurrentPageCount, cachedPage);
     return (index) => found[indexes.indexOf(index)]!;
   };
+  let list: ReturnType<typeof hashedList> | undefined;
   return {
     pages,
     page,
     pathOf,
     find,
+    layout: pagedLayout,
+    requestedRows: async (index, lines) => {
+      list ??= hashedList(pages.map(pageCodec.encode));
+      const proof = { page: pages[index]!, index, path: list.proof(index), lines };
+      return { format: 1, pageCount: pages.length, page: proof, key: null };
+    },
     valuesOf: async (keys) => {
       const linesOf = await fetchPages(keys);
       return keys.map((key) => rowInPage(linesOf(find(pathOf(key))), key));

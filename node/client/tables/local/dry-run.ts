@@ -1,6 +1,6 @@
 /** Runs a whole batch on this computer, against the proved rows of a table. Nothing is sent or paid. */
 import { assert } from '../../../../protocol/assert.ts';
-import { hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { hex } from '../../../../protocol/bytes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
@@ -9,17 +9,14 @@ import {
   largeGroupLimits,
 } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
-import { pageFinder, pagesOfList } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { sizeView } from '../../../api-schema/table-views.ts';
 import { transactionFuel } from '../../../base/defaults.ts';
-import { type TableBlobs, TableHostError } from '../../../program/local-table.ts';
+import { TableHostError } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { type ChangedRows, changedRows, firstChanges } from '../read/changed-rows.ts';
+import { type ChangedRows, firstChanges } from '../read/changed-rows.ts';
 import { provedHead, refusalsIn, type TableRefusal } from '../read/read.ts';
-import { patchedRows } from '../read/trie-changes.ts';
-import type { TableVersion } from '../read/version.ts';
 import type { TableSession } from '../session.ts';
 import { limitsOf } from '../write/bulk.ts';
 import { checkFitsOneOrder, checkInstallable, entryFor, knownProgram } from '../write/entry.ts';
@@ -117,7 +114,7 @@ async function trySteps(
   const { fuel, rounds } = await limitsOf(session, work, options);
   const program = isEdit ? null : head.program;
   const rerun = await localRerun(session, program);
-  const { end, blobs, before } = await runLocally(
+  const { end, blobs, writtenRows } = await runLocally(
     {
       table,
       version,
@@ -134,9 +131,7 @@ async function trySteps(
     { ...rerun, copies: [...rerun.copies, ...(batch === null ? [] : [batch.bytes])] },
   );
   if ('failure' in end) throw wouldFail(end.failure, batch);
-  const changed = await ('pages' in before
-    ? changedPages(before, end.root, blobs)
-    : firstChanges(patchedRows(before, end.patch ?? null, blobs)));
+  const changed = await firstChanges(writtenRows(end));
   return {
     version: version + 1,
     ...sizeView(end),
@@ -174,7 +169,7 @@ async function tryTransactions(
     program: head.program!,
     fuel,
   };
-  const { end, blobs, before, noted } = await runGroupLocally(
+  const { end, writtenRows, noted } = await runGroupLocally(
     session,
     groupOfBatches(head, start, pieces),
   );
@@ -201,28 +196,7 @@ async function tryTransactions(
     logs: notes.flatMap(({ log }, at) =>
       log.map((text) => ({ key: textAt(lines[at]!), line: lineOf(at + 1), text })),
     ),
-    changed: await firstChanges(patchedRows(before, end.patch ?? null, blobs)),
+    changed: await firstChanges(writtenRows(end)),
     ...(inPieces && { pieces: { count: pieces.length, firstLine: lineOf(1), unlisted: [] } }),
   };
-}
-
-function changedPages(
-  before: TableVersion,
-  root: Uint8Array,
-  blobs: TableBlobs,
-): Promise<ChangedRows> {
-  const pages = pagesOfList(root, blobs.get(root)!);
-  return changedRows(
-    { ...before, page: async (index) => blobs.get(before.pages[index]!.cid) ?? before.page(index) },
-    {
-      pages,
-      find: pageFinder(pages),
-      page: async (index) => {
-        const { cid } = pages[index]!;
-        return (
-          blobs.get(cid) ?? before.page(before.pages.findIndex((old) => sameBytes(old.cid, cid)))
-        );
-      },
-    },
-  );
 }

@@ -1,8 +1,8 @@
 /** Re-executes a whole transition locally and compares the result with its record. */
 
-import { hex, joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
+import { joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
-import { blobCid, type Cid, listBlob } from '../../../../protocol/merkle/blob.ts';
+import { blobCid, type Cid } from '../../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
 import type { ProvedOrder } from '../../../../protocol/receipt/table/audit.ts';
 import {
@@ -12,10 +12,8 @@ import {
   type TransitionEnd,
 } from '../../../../protocol/receipt/table/rerun.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
-import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { ClientError } from '../../../program/error.ts';
@@ -24,23 +22,15 @@ import {
   type MemoryTableHost,
   TableBlobs,
   TableHostError,
-  type TableRead,
 } from '../../../program/local-table.ts';
-import { LocalTries } from '../../../program/local-tries.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { pagesOf } from '../../../verifier/tables/pages.ts';
 import { askAnyNode } from '../../http/any-node.ts';
 import { ApiError } from '../../http/error.ts';
 import type { Client } from '../../http/http.ts';
-import { type TableEndpoints, tableEndpoints } from '../endpoints.ts';
+import { tableEndpoints } from '../endpoints.ts';
 import { nullIfUnavailable, wrongAnswer } from '../read/read.ts';
-import { remoteTrie, trieRows } from '../read/trie-version.ts';
-import {
-  openVersion,
-  type TableVersion,
-  type VersionName,
-  type VersionRows,
-} from '../read/version.ts';
+import { readerOf } from '../read/version.ts';
+import type { RunStart } from '../read/version-reader.ts';
 
 export type TransitionRerun = LocalSandbox & {
   /** Not trusted: everything that the node sends is checked against the record. */
@@ -129,7 +119,7 @@ type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'
 export type LocalTableRun<End> = {
   end: End;
   blobs: TableBlobs;
-  before: TableVersion | VersionRows;
+  writtenRows: RunStart['writtenRows'];
 };
 
 /** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
@@ -153,8 +143,8 @@ export async function runOnVersion<End>(
     blobs.get(cid) ?? fetchBlob(rerun, what, cid, bytesMax);
   if (batch !== null) blobs.put(await blobOf('batch', batch.cid, batch.bytes));
   const module = program && (await blobOf('program', program, programBytesMax));
-  const start = formatOf(input) === 2 ? trieStart : pagedStart;
-  const { before, ...rows } = await start(tableEndpoints(node, { signal }), table, input, blobs);
+  const ask = tableEndpoints(node, { signal });
+  const { writtenRows, ...rows } = await readerOf(input).startRun(ask, table, input, blobs);
   const programPath = module && (await files.write(module));
   const sandbox = programPath === null ? null : { executor, programPath, signal };
   try {
@@ -164,46 +154,8 @@ export async function runOnVersion<End>(
       ...rows,
       ...(onTransactions && { onTransactions }),
     });
-    return { end, blobs, before };
+    return { end, blobs, writtenRows };
   } finally {
     if (programPath !== null) await files.remove(programPath);
   }
-}
-
-/** How a local run gets the rows that it reads. It fetches no others. */
-type RunStart = Pick<MemoryTableHost, 'fetch' | 'tries' | 'witness'> &
-  Pick<LocalTableRun<unknown>, 'before'>;
-
-async function pagedStart(
-  ask: TableEndpoints,
-  table: Uint8Array,
-  name: VersionName,
-  blobs: TableBlobs,
-): Promise<RunStart> {
-  const before = await openVersion({ ask }, table, name);
-  const { pages, page } = before;
-  blobs.put(listBlob(pages.map(pageCodec.encode)).bytes, name.root);
-  const indexes = new Map(pages.map(({ cid }, index) => [hex(cid), index]));
-  const fetch = async ({ cids }: TableRead): Promise<void> => {
-    const wanted = cids.flatMap((cid) => indexes.get(hex(cid)) ?? []);
-    const some = { pages: wanted.map((at) => pages[at]!), page: (at: number) => page(wanted[at]!) };
-    for await (const bytes of pagesOf(some)) blobs.put(bytes);
-  };
-  return { before, fetch };
-}
-
-async function trieStart(
-  ask: TableEndpoints,
-  table: Uint8Array,
-  name: VersionName,
-): Promise<RunStart> {
-  const open = remoteTrie(ask, table, name);
-  const view = await open([]);
-  const tries = new LocalTries();
-  tries.add(view);
-  return {
-    before: trieRows((queries) => open(queries, view)),
-    tries,
-    witness: (queries) => ask.witness(table, name.version, queries),
-  };
 }

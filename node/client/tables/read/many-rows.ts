@@ -15,7 +15,7 @@ import { TableError } from '../../../verifier/tables/error.ts';
 import { type PageSource, pagesOf } from '../../../verifier/tables/pages.ts';
 import type { ReadSession, TableSession } from '../session.ts';
 import { nullIfUnavailable, provedRecord, provedRoot, wrongAnswer } from './read.ts';
-import { openRows, type VersionName, type VersionPages, type VersionRows } from './version.ts';
+import { type OpenedPages, openRows, type VersionName, type VersionRows } from './version.ts';
 
 /** Rows in the order of their keys, with null for one that does not exist. `proof` is for `anwansi verify`. */
 export type ManyRows<Value = unknown> = {
@@ -36,7 +36,7 @@ export function checkKeys(keys: readonly string[]): void {
 export const stateProofIn = (proof: Uint8Array): Uint8Array => tableProofCodec.decode(proof).state;
 
 /** A version with one or two state proofs: of its root, and of a later time at which it was current. */
-export type ProvableVersion<Reader = VersionPages> = Reader & {
+export type ProvableVersion<Reader = OpenedPages> = Reader & {
   readonly table: Uint8Array;
   readonly version: number;
   readonly states: readonly Uint8Array[];

@@ -33,9 +33,9 @@ import { type AnswerPoint, lagCheck, type Recency } from '../../http/proved.ts';
 import { checkedAnswer } from '../endpoints.ts';
 import { noteProvedVersion, readLatest } from '../recency.ts';
 import { ofKnownTable, type ReadSession, type TableSession } from '../session.ts';
-import { openVersion, type TableVersion } from './version.ts';
+import { type NamedPages, openVersion } from './version.ts';
 
-export { openVersion, type TableVersion, wrongAnswer };
+export { openVersion, wrongAnswer };
 
 /** For optional data: turns a missing or wrong response into null, and rethrows other errors. */
 export function nullIfUnavailable(error: unknown): null {
@@ -243,7 +243,7 @@ export async function provedVersion(
   session: TableSession,
   table: Uint8Array,
   requested?: number | 'before',
-): Promise<TableVersion & RootProof> {
+): Promise<NamedPages & RootProof> {
   const { version, root, ...proved } = await provedRoot(session, table, requested);
   return { ...(await openVersion(session, table, { version, root })), ...proved };
 }

@@ -20,9 +20,6 @@ import {
   statementWitnessBytesMax,
 } from '../../../../protocol/receipt/table/statement.ts';
 import { auditStatement, rowOfLeaf } from '../../../../protocol/receipt/table/statement-audit.ts';
-import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
-import { pageQuery } from '../../../../protocol/table/trie/pages.ts';
-import { witnessOf } from '../../../../protocol/table/trie/witness.ts';
 import { routes } from '../../../api-schema/routes/routes.ts';
 import {
   type StatementAnswers,
@@ -80,7 +77,7 @@ function signerOfGivenProofs(session: ReadSession): PageSigner {
   const { node, trust, suite, signal } = session;
   let seats: StatementFile['seats'] | undefined;
   return async ({ table, version, states, rows }) => {
-    if ('witness' in rows && rows.witness.length > statementWitnessBytesMax)
+    if (rows.format === 2 && rows.witness.length > statementWitnessBytesMax)
       throw new TableError(
         'STATEMENT_TOO_DEEP',
         `${rows.key === null ? 'a page' : 'the row'} is too deep in its partition for a statement; use a proof from \`table get --proof\` instead`,
@@ -213,35 +210,28 @@ function provedPageOf(proof: Uint8Array): Omit<ProvedPage, 'table' | 'version'> 
   if (isRowsProof(proof)) {
     const file = decodeRowsProof(proof)!;
     const { state, later, keys } = file;
-    const rows =
-      'witness' in file
-        ? { witness: file.witness }
-        : { pageCount: file.pageCount, page: file.pages[0]! };
-    return { states: later ? [state, later] : [state], rows: { ...rows, key: keys[0]! } };
+    const key = keys[0]!;
+    const rows: RequestedRows =
+      file.format === 2
+        ? { format: 2, witness: file.witness, key }
+        : { format: 1, pageCount: file.pageCount, page: file.pages[0]!, key };
+    return { states: later ? [state, later] : [state], rows };
   }
   const { state, about } = tableProofCodec.decode(proof);
   const states = [state];
-  if (about.kind === 'trieRow') return { states, rows: { witness: about.witness, key: about.key } };
+  if (about.kind === 'trieRow')
+    return { states, rows: { format: 2, witness: about.witness, key: about.key } };
   const { kind: _, key, ...page } = about as Extract<typeof about, { kind: 'row' }>;
   const pageCount = tableHeadCodec.decode(stateProofCodec.decode(state).value!).pages;
-  return { states, rows: { pageCount, page, key } };
+  return { states, rows: { format: 1, pageCount, page, key } };
 }
 
 /** Returns a function that makes the statements of all rows of a page, with one request. */
 export function statementsByPage(
   session: ReadSession,
-  { table, version, states, pages, trie }: ProvableVersion,
+  { table, version, states, requestedRows }: ProvableVersion,
 ): (index: number, lines: Uint8Array) => Promise<readonly RowStatement[]> {
   const sign = pageSigner(session);
-  if (trie !== undefined)
-    return async (index) => {
-      const queries = [pageQuery(pages[index]!)];
-      const witness = witnessOf(await trie.open(queries), queries);
-      return sign({ table, version, states, rows: { witness, key: null } });
-    };
-  const list = hashedList(pages.map(pageCodec.encode));
-  return (index, lines) => {
-    const page = { page: pages[index]!, index, path: list.proof(index), lines };
-    return sign({ table, version, states, rows: { pageCount: pages.length, page, key: null } });
-  };
+  return async (index, lines) =>
+    sign({ table, version, states, rows: await requestedRows(index, lines) });
 }

@@ -6,16 +6,12 @@ import { patchCodec } from '../../../../protocol/table/trie/patch.ts';
 import { allPaths, isBefore, type PathSpan, spanOf } from '../../../../protocol/table/trie/path.ts';
 import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import type { TableBlobs } from '../../../program/local-table.ts';
-import type { TrieOpener } from './trie-version.ts';
-import type { VersionRows } from './version.ts';
+import type { RowValues, TrieOpener, VersionRows } from './version-reader.ts';
 
 /** The subtrees or keys in one request. */
 const askedCount = 128;
 /** Each step of a comparison divides a subtree into about this many. */
 const fanOut = 8;
-
-/** The values are JSON. They can be equal. */
-export type RowValues = readonly [key: string, before: string, after: string];
 
 /** Opens only the subtrees whose digests differ. The versions must have the same separator. */
 export async function* differingRows(

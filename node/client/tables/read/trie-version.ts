@@ -1,4 +1,5 @@
 /** Reads a version of a table in format 2, through witnesses. */
+
 import { byteText } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { issueTrieRowsProof } from '../../../../protocol/receipt/table/rows-proof.ts';
@@ -25,10 +26,17 @@ import {
   viewOfWitness,
   witnessOf,
 } from '../../../../protocol/table/trie/witness.ts';
-import { fillView } from '../../../program/local-tries.ts';
+import { fillView, LocalTries } from '../../../program/local-tries.ts';
 import { wrongAnswer } from '../../../verifier/tables/error.ts';
 import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
-import type { TrieOpener, VersionName, VersionPages, VersionRows } from './version-reader.ts';
+import { differingRows, patchedRows } from './trie-changes.ts';
+import type {
+  FormatReader,
+  OpenedPages,
+  TrieOpener,
+  VersionName,
+  VersionRows,
+} from './version-reader.ts';
 
 export type { TrieOpener };
 
@@ -37,6 +45,25 @@ const rowOverheadBytes = 100;
 const cachedRequestCount = 8;
 const aheadRequestCount = 2;
 const sampledKeyCount = 16;
+
+export const trieReader: FormatReader = {
+  openPages: (ask, table, name) => trieVersion(remoteTrie(ask, table, name)),
+  openRows: async (ask, table, name) => trieRows(remoteTrie(ask, table, name)),
+  compare: (ask, table, name, later) =>
+    differingRows(remoteTrie(ask, table, name), remoteTrie(ask, table, later)),
+  startRun: async (ask, table, name, blobs) => {
+    const open = remoteTrie(ask, table, name);
+    const view = await open([]);
+    const tries = new LocalTries();
+    tries.add(view);
+    const before = trieRows((queries) => open(queries, view));
+    return {
+      tries,
+      witness: (queries) => ask.witness(table, name.version, queries),
+      writtenRows: (end) => patchedRows(before, end.patch ?? null, blobs),
+    };
+  },
+};
 
 export function remoteTrie(
   ask: Pick<TableEndpoints, 'witness' | 'anyNode'>,
@@ -101,7 +128,7 @@ function requestsOf(pages: readonly TablePage[]): readonly (readonly number[])[]
   });
 }
 
-export async function trieVersion(open: TrieOpener): Promise<VersionPages> {
+export async function trieVersion(open: TrieOpener): Promise<OpenedPages> {
   const outline = await open([outlineQuery]);
   const { separator } = outline;
   const pages = pagesOfOutline(outline);
@@ -126,7 +153,11 @@ export async function trieVersion(open: TrieOpener): Promise<VersionPages> {
   return {
     ...trieRows(open),
     pages,
-    trie: { separator, open },
+    layout: { format: 2, separator },
+    requestedRows: async (index) => {
+      const queries = [pageQuery(pages[index]!)];
+      return { format: 2, witness: witnessOf(await open(queries), queries), key: null };
+    },
     pathOf: (key) => pathBytes(triePathOf(key, separator)),
     find: (bytes) => {
       const path = byteText(bytes);

@@ -1,8 +1,14 @@
 /** What both table formats provide for reading one version. */
+
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { RowsProof } from '../../../../protocol/receipt/table/rows-proof.ts';
+import type { RequestedRows } from '../../../../protocol/receipt/table/statement.ts';
+import type { TableOutcomeSize } from '../../../../protocol/table/encoding/rounds.ts';
 import type { TablePage } from '../../../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
+import type { MemoryTableHost, TableBlobs } from '../../../program/local-table.ts';
+import type { TableLayout } from '../../../verifier/tables/pages.ts';
+import type { TableEndpoints } from '../endpoints.ts';
 
 /**
  * Returns a view that can answer the queries.
@@ -31,6 +37,33 @@ export type VersionPages = VersionRows & {
   readonly pathOf: (key: string) => Uint8Array;
   /** The index of the page that contains a path. In format 2, it is -1 if no page does. */
   readonly find: (path: Uint8Array) => number;
-  /** Only in format 2. */
-  readonly trie?: { readonly separator: string | null; readonly open: TrieOpener };
+};
+
+/** The pages of a version, with what side files and statements need to know about them. */
+export type OpenedPages = VersionPages & {
+  readonly layout: TableLayout;
+  /** Proves all rows of a page to the validators that sign their statements. */
+  readonly requestedRows: (index: number, lines: Uint8Array) => Promise<RequestedRows>;
+};
+
+/** The values are JSON. They can be equal. */
+export type RowValues = readonly [key: string, before: string, after: string];
+
+/** How a local run gets the rows that it reads. It fetches no others. */
+export type RunStart = Pick<MemoryTableHost, 'fetch' | 'tries' | 'witness'> & {
+  readonly writtenRows: (end: TableOutcomeSize) => AsyncIterable<RowValues>;
+};
+
+type RemoteVersion = [ask: TableEndpoints, table: Uint8Array, name: VersionName];
+
+/** Reads the versions of one table format from a node. */
+export type FormatReader = {
+  readonly openPages: (...version: RemoteVersion) => Promise<OpenedPages>;
+  readonly openRows: (...version: RemoteVersion) => Promise<VersionRows>;
+  /** The later version must have the same format and separator. */
+  readonly compare: (
+    ...versions: [...RemoteVersion, later: VersionName]
+  ) => AsyncIterable<RowValues>;
+  /** @param blobs - Those of the run, which receive everything that it reads and writes. */
+  readonly startRun: (...version: [...RemoteVersion, blobs: TableBlobs]) => Promise<RunStart>;
 };

@@ -26,7 +26,7 @@ const witnessOf = (...keys: string[]) =>
 function derive({ state, tableVersion }: TrieRowsProof, witness: Uint8Array, key: string | null) {
   const { final, ...entry } = stateProofCodec.decode(state);
   const dated = { ...entry, network: final.network, timeMs: final.timeMs };
-  return deriveClaim(tableVersion, { seed: new Uint8Array(32), witness, key }, [dated]);
+  return deriveClaim(tableVersion, { format: 2, seed: new Uint8Array(32), witness, key }, [dated]);
 }
 
 test('the leaves are the row of the key, its absence, or all rows of the witness', () => {
