@@ -13,7 +13,7 @@ import { answerProofCodec } from '../../protocol/receipt/state/answer-proof.ts';
 import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import { tableHistoryCodec } from '../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
-import { rowsProofCodec } from '../../protocol/receipt/table/rows-proof.ts';
+import { decodeRowsProof } from '../../protocol/receipt/table/rows-proof.ts';
 import { statementFileCodec } from '../../protocol/receipt/table/statement.ts';
 import { checkpointOf, devPolicy, type Trust } from '../../protocol/receipt/trust/trust.ts';
 
@@ -24,7 +24,7 @@ const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined
   staged: (bytes) => tryDecode(stagedCodec, bytes)?.stages[0]?.[0],
   'state-proof': (bytes) => bytes,
   'table-proof': (bytes) =>
-    (tryDecode(tableProofCodec, bytes) ?? tryDecode(rowsProofCodec, bytes))?.state,
+    (tryDecode(tableProofCodec, bytes) ?? decodeRowsProof(bytes))?.state,
   statement: (bytes) => bytes,
   'table-history': (bytes) => tryDecode(tableHistoryCodec, bytes)?.head,
   'answer-proof': (bytes) => tryDecode(answerProofCodec, bytes)?.proofs[0],
