@@ -23,8 +23,7 @@ const firstParts: Record<FileKind, (bytes: Uint8Array) => Uint8Array | undefined
   bundle: (bytes) => readBundle(withoutEnvelope(bytes)).value?.segments[0]?.receipt,
   staged: (bytes) => tryDecode(stagedCodec, bytes)?.stages[0]?.[0],
   'state-proof': (bytes) => bytes,
-  'table-proof': (bytes) =>
-    (tryDecode(tableProofCodec, bytes) ?? decodeRowsProof(bytes))?.state,
+  'table-proof': (bytes) => (tryDecode(tableProofCodec, bytes) ?? decodeRowsProof(bytes))?.state,
   statement: (bytes) => bytes,
   'table-history': (bytes) => tryDecode(tableHistoryCodec, bytes)?.head,
   'answer-proof': (bytes) => tryDecode(answerProofCodec, bytes)?.proofs[0],
