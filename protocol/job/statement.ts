@@ -1,6 +1,6 @@
 /** The statements that a seat signs about its lane. The network's rules decide which kinds are valid. */
 
-import { openingShape } from '../algebra/transcript.ts';
+import { openingShape } from '../algebra/legacy/transcript.ts';
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import {

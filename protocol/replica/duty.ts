@@ -22,7 +22,7 @@ import {
   startWaitingExecutions,
 } from './executions.ts';
 import { followLane } from './lane-statements.ts';
-import { followLegacyLane } from './legacy-lane-statements.ts';
+import { followLegacyLane } from './legacy/lane-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */

@@ -1,6 +1,6 @@
 /** The inputs of a replica. */
 import type { SignedTransaction } from '../account/transaction.ts';
-import type { LaneTranscript } from '../algebra/transcript.ts';
+import type { LaneTranscript } from '../algebra/legacy/transcript.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { AbstainClass, LaneClaim } from '../job/statement.ts';
 import type { SyncResponse } from './wire.ts';

@@ -1,8 +1,8 @@
 /** Re-executes subtasks of a receipt on this machine, from the reader's own copy of the input. */
 
 import { randomBytes } from 'node:crypto';
+import { subtaskWorkStretches } from '../../../protocol/algebra/legacy/work.ts';
 import type { SubtaskResult } from '../../../protocol/algebra/result.ts';
-import { subtaskWorkStretches } from '../../../protocol/algebra/work.ts';
 import { mark } from '../../../protocol/assert.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';

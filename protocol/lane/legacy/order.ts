@@ -1,6 +1,6 @@
 /** Applies one ordered statement to a lane, or returns why it is refused. */
 
-import { verifyOpening } from '../../algebra/transcript.ts';
+import { verifyOpening } from '../../algebra/legacy/transcript.ts';
 import { AssertionError, code, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { hash } from '../../crypto/hash.ts';

@@ -12,6 +12,19 @@ import {
   saltInput,
 } from '../../../protocol/algebra/execution-order.ts';
 import {
+  type Opening,
+  openItem,
+  openingShape,
+  type SubtaskSize,
+  verifyOpening,
+} from '../../../protocol/algebra/legacy/transcript.ts';
+import {
+  itemLeaf,
+  itemOutcomes,
+  leafOfWork,
+  workLeaf,
+} from '../../../protocol/algebra/legacy/work.ts';
+import {
   type ItemResult,
   itemFailureClasses,
   type LaneLeaf,
@@ -20,14 +33,6 @@ import {
   laneRoot,
   subtaskLeaf,
 } from '../../../protocol/algebra/result.ts';
-import {
-  type Opening,
-  openItem,
-  openingShape,
-  type SubtaskSize,
-  verifyOpening,
-} from '../../../protocol/algebra/transcript.ts';
-import { itemLeaf, itemOutcomes, leafOfWork, workLeaf } from '../../../protocol/algebra/work.ts';
 import { codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import { hash, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { inclusionProof, listRoot, verifyInclusion } from '../../../protocol/merkle/list.ts';

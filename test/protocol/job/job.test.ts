@@ -3,7 +3,7 @@
 // every field of a job and of a statement is covered by its id, digest and signature.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Opening } from '../../../protocol/algebra/transcript.ts';
+import type { Opening } from '../../../protocol/algebra/legacy/transcript.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { hash, sha256 } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';

@@ -1,7 +1,7 @@
 /** Drives one lane manually: its draws, its seats' statements and its block ends. */
 
 import { saltInput } from '../../../protocol/algebra/execution-order.ts';
-import { openItem } from '../../../protocol/algebra/transcript.ts';
+import { openItem } from '../../../protocol/algebra/legacy/transcript.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
 import {

@@ -1,16 +1,16 @@
 /** Computes work commitments and plan depths from plain values, in a single step. */
 import { combineEntry } from '../../../protocol/algebra/execution-order.ts';
-import type { ItemResult } from '../../../protocol/algebra/result.ts';
 import {
   type LaneTranscript,
   laneTranscriptStretches,
-} from '../../../protocol/algebra/transcript.ts';
+} from '../../../protocol/algebra/legacy/transcript.ts';
 import {
   itemOutcomes,
   type PackedTrace,
   type SubtaskWork,
   subtaskWorkStretches,
-} from '../../../protocol/algebra/work.ts';
+} from '../../../protocol/algebra/legacy/work.ts';
+import type { ItemResult } from '../../../protocol/algebra/result.ts';
 import { assert } from '../../../protocol/assert.ts';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { digestBytes } from '../../../protocol/params.ts';

@@ -2,6 +2,7 @@
 
 import { nativeKeys, nativeSuite, rememberingSuite } from '../../../node/base/crypto.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../../protocol/algebra/execution-order.ts';
+import { type LaneTranscript, openItem } from '../../../protocol/algebra/legacy/transcript.ts';
 import {
   type ItemFailureClass,
   type ItemResult,
@@ -9,7 +10,6 @@ import {
   laneFoldFailure,
   laneRoot,
 } from '../../../protocol/algebra/result.ts';
-import { type LaneTranscript, openItem } from '../../../protocol/algebra/transcript.ts';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 import { type Certificate, voteMessage } from '../../../protocol/consensus/message.ts';
 import { leaderOf, quorum } from '../../../protocol/consensus/seats.ts';

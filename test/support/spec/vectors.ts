@@ -9,7 +9,7 @@ import {
   noiseSeed,
   saltInput,
 } from '../../../protocol/algebra/execution-order.ts';
-import { leafOfWork } from '../../../protocol/algebra/work.ts';
+import { leafOfWork } from '../../../protocol/algebra/legacy/work.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';

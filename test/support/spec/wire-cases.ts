@@ -5,13 +5,13 @@ import {
   type SignedTransaction,
   signedTransactionCodec,
 } from '../../../protocol/account/transaction.ts';
+import type { Opening } from '../../../protocol/algebra/legacy/transcript.ts';
+import { itemOutcomes } from '../../../protocol/algebra/legacy/work.ts';
 import {
   itemFailureClasses,
   type LaneLeaf,
   laneLeafCodec,
 } from '../../../protocol/algebra/result.ts';
-import type { Opening } from '../../../protocol/algebra/transcript.ts';
-import { itemOutcomes } from '../../../protocol/algebra/work.ts';
 import type { Codec } from '../../../protocol/codec/codec.ts';
 import {
   type Certificate,

@@ -2,13 +2,16 @@
 
 import { randomBytes } from 'node:crypto';
 import { foldPlanStretches, noiseSeed } from '../../../../protocol/algebra/execution-order.ts';
+import { laneTranscriptStretches } from '../../../../protocol/algebra/legacy/transcript.ts';
+import {
+  type SubtaskWork,
+  subtaskWorkStretches,
+} from '../../../../protocol/algebra/legacy/work.ts';
 import {
   type LaneLeaf,
   laneFoldFailure,
   subtaskLeaf,
 } from '../../../../protocol/algebra/result.ts';
-import { laneTranscriptStretches } from '../../../../protocol/algebra/transcript.ts';
-import { type SubtaskWork, subtaskWorkStretches } from '../../../../protocol/algebra/work.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import type { Digest } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';

@@ -5,7 +5,7 @@
  *
  * - This file derives the rows from final blocks and reads them back in pages. `duty-row.ts` is the
  *   stored format, and `duty-outcome.ts` describes how one draw ended and what it was paid
- *   (`legacy-duty-outcome.ts` under rules 1).
+ *   (`legacy/` under rules 1).
  * - `duty-summary.ts` summarizes the latest draws.
  * - `dissent.ts` counts how often each seat and each program has disagreed with accepted results.
  * - `clocks.ts` compares this computer's clock with the clocks of other seats.
@@ -33,7 +33,7 @@ import type { DutyView } from '../../../api-schema/duty-view.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
 import { dutyRows } from './duty-outcome.ts';
 import { type DutyRow, dutyRowCodec } from './duty-row.ts';
-import { legacyDutyRows } from './legacy-duty-outcome.ts';
+import { legacyDutyRows } from './legacy/duty-outcome.ts';
 
 /** Maximum number of rows per page. */
 export const dutyPageMax = 1_000;

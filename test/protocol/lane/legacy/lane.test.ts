@@ -4,7 +4,7 @@
 // theorem.whole.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { openItem } from '../../../../protocol/algebra/transcript.ts';
+import { openItem } from '../../../../protocol/algebra/legacy/transcript.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { laneSubtasks, subtaskItems } from '../../../../protocol/job/split.ts';

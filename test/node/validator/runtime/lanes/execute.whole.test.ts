@@ -14,12 +14,12 @@ import {
   journalPauseMs,
   openJournals,
 } from '../../../../../node/validator/storage/lane-journal.ts';
+import { openItem, verifyOpening } from '../../../../../protocol/algebra/legacy/transcript.ts';
 import {
   type LaneLeaf,
   laneFoldFailure,
   laneRoot,
 } from '../../../../../protocol/algebra/result.ts';
-import { openItem, verifyOpening } from '../../../../../protocol/algebra/transcript.ts';
 import { observeMarks } from '../../../../../protocol/assert.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash, sha256, uint64 } from '../../../../../protocol/crypto/hash.ts';

@@ -1,7 +1,7 @@
 /**
  * Our seat's statements in a lane of rules 1: commits, reveals and opens its claim.
  *
- * Only networks of rules 1 run this file. `./duty.ts` calls it for each of our duties whenever the
+ * Only networks of rules 1 run this file. `../duty.ts` calls it for each of our duties whenever the
  * chain advances, and the lane's phase decides what is sent:
  *
  * 1. *commit*: a salted hash of our claim, as soon as the lane has been executed.
@@ -9,20 +9,20 @@
  * 3. *open*: in a later wave, the items that the beacon picked from our work.
  *
  * A seat that cannot execute the lane abstains instead. The lane's own rules are in
- * `../lane/legacy/`, and the statements of later rules are in `./lane-statements.ts`.
+ * `../../lane/legacy/`, and the statements of later rules are in `../lane-statements.ts`.
  */
 
-import { openItem } from '../algebra/transcript.ts';
-import { assert, mark } from '../assert.ts';
-import { sameBytes } from '../bytes.ts';
-import { commitDigest, type Reveal, type Statement } from '../job/statement.ts';
-import type { LegacyLane, LegacySlot, LegacyWave } from '../lane/legacy/lane.ts';
-import { pickedItems } from '../lane/legacy/order.ts';
-import type { JobRecord } from '../ledger/job-record.ts';
-import { rulesOfLegacyLane } from '../ledger/legacy/jobs.ts';
-import type { LaneOutcome } from './input.ts';
-import { signAndPublish, subject } from './own-statements.ts';
-import type { DutyState, ReplicaState } from './state.ts';
+import { openItem } from '../../algebra/legacy/transcript.ts';
+import { assert, mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
+import { commitDigest, type Reveal, type Statement } from '../../job/statement.ts';
+import type { LegacyLane, LegacySlot, LegacyWave } from '../../lane/legacy/lane.ts';
+import { pickedItems } from '../../lane/legacy/order.ts';
+import type { JobRecord } from '../../ledger/job-record.ts';
+import { rulesOfLegacyLane } from '../../ledger/legacy/jobs.ts';
+import type { LaneOutcome } from '../input.ts';
+import { signAndPublish, subject } from '../own-statements.ts';
+import type { DutyState, ReplicaState } from '../state.ts';
 
 /** Sends the statements that are due for a lane. Returns whether the duty continues. */
 export function followLegacyLane(

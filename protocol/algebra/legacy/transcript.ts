@@ -1,11 +1,11 @@
 /** A seat's commitment to its work on a lane; opens single items of it and verifies openings. */
-import { assert, mark } from '../assert.ts';
-import { fixedBytes, nullable, oneOf, type ShapeOf, struct, uint } from '../codec/schema.ts';
-import type { Digest } from '../crypto/hash.ts';
-import { leafHash, listProofShape, verifyInclusion } from '../merkle/list.ts';
-import { type LeafHasher, type ListTree, listTreeStretches, treeProof } from '../merkle/tree.ts';
-import { digestBytes, itemCountMax, subtaskCountMax } from '../params.ts';
-import type { Resumable } from '../steps.ts';
+import { assert, mark } from '../../assert.ts';
+import { fixedBytes, nullable, oneOf, type ShapeOf, struct, uint } from '../../codec/schema.ts';
+import type { Digest } from '../../crypto/hash.ts';
+import { leafHash, listProofShape, verifyInclusion } from '../../merkle/list.ts';
+import { type LeafHasher, type ListTree, listTreeStretches, treeProof } from '../../merkle/tree.ts';
+import { digestBytes, itemCountMax, subtaskCountMax } from '../../params.ts';
+import type { Resumable } from '../../steps.ts';
 import {
   itemLeaf,
   itemLeafHasher,

@@ -5,10 +5,10 @@ import {
   type LegacySlot,
   type LegacyWave,
   slotVotes,
-} from '../../../../protocol/lane/legacy/lane.ts';
-import { legacyLaneFuel } from '../../../../protocol/lane/legacy/phases.ts';
-import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
-import { rulesOfLegacyLane } from '../../../../protocol/ledger/legacy/jobs.ts';
+} from '../../../../../protocol/lane/legacy/lane.ts';
+import { legacyLaneFuel } from '../../../../../protocol/lane/legacy/phases.ts';
+import type { LedgerRules } from '../../../../../protocol/ledger/chain.ts';
+import { rulesOfLegacyLane } from '../../../../../protocol/ledger/legacy/jobs.ts';
 import {
   type DutyRow,
   type DutyStatus,
@@ -16,7 +16,7 @@ import {
   earnedText,
   type JobLane,
   lawlessWhy,
-} from './duty-row.ts';
+} from '../duty-row.ts';
 
 type LegacyLaneAt = JobLane<LegacyLane, LegacySlot>;
 

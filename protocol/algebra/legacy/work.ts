@@ -16,15 +16,15 @@
  * Long hash computations are generators (`…Stretches`), which a node interleaves with other work. The
  * rules are in spec/protocol/algebra.md and legacy.md.
  */
-import { assert, mark } from '../assert.ts';
-import { type Frame, hashFrame } from '../crypto/frame.ts';
-import { type Digest, hash } from '../crypto/hash.ts';
-import { leafHash } from '../merkle/list.ts';
-import { type LeafHasher, type ListTree, listTreeStretches } from '../merkle/tree.ts';
-import { digestBytes } from '../params.ts';
-import { type Resumable, stretchHashCount } from '../steps.ts';
-import { combineEntry, itemSalt } from './execution-order.ts';
-import type { ItemFailureClass, ItemResult, SubtaskResult } from './result.ts';
+import { assert, mark } from '../../assert.ts';
+import { type Frame, hashFrame } from '../../crypto/frame.ts';
+import { type Digest, hash } from '../../crypto/hash.ts';
+import { leafHash } from '../../merkle/list.ts';
+import { type LeafHasher, type ListTree, listTreeStretches } from '../../merkle/tree.ts';
+import { digestBytes } from '../../params.ts';
+import { type Resumable, stretchHashCount } from '../../steps.ts';
+import { combineEntry, itemSalt } from '../execution-order.ts';
+import type { ItemFailureClass, ItemResult, SubtaskResult } from '../result.ts';
 
 /** How a subtask was executed, in packed form because it may have 2^20 items. */
 export type PackedTrace = {
