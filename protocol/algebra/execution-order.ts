@@ -80,12 +80,3 @@ export function saltInput(drawId: Uint8Array, job: Uint8Array, lane: number): Di
   mark('N5');
   return hash('noise-context', drawId, job, lane);
 }
-
-/**
- * The salt of one item, by its index in the job.
- * @see spec/protocol/legacy.md N6
- */
-export function itemSalt(saltKey: Uint8Array, subtask: number, item: number): Digest {
-  mark('N6');
-  return hash('salt', saltKey, subtask, item);
-}

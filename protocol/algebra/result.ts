@@ -1,5 +1,27 @@
-/** The results of subtasks, and the Merkle root (laneRoot) over the results of a lane. */
-import { mark } from '../assert.ts';
+/**
+ * Why work can be split among seats and merged again, and the results on which the seats must agree.
+ *
+ * A job's program *maps* each item to a value, and *combines* two values into one. Combining must be
+ * commutative and associative: `a + b = b + a`, and `(a + b) + c = a + (b + c)`. Every order and every
+ * grouping of the items then gives the same value, so the items can be divided:
+ *
+ * 1. A *subtask* is a run of items (`../job/split.ts`). Each seat maps and combines them in an order
+ *    and a grouping of its own (`execution-order.ts`), so that a program that breaks a law tends to
+ *    make the seats disagree.
+ * 2. A *lane* is a group of seats that run the same subtasks. Each seat *folds* the values of those
+ *    subtasks into one, from left to right. It claims that value and the *lane root*, the Merkle root
+ *    over the subtasks' results. Neither depends on the seat's order, so honest seats agree.
+ * 3. The reader of a receipt folds the values of the lanes into the job's result.
+ *
+ * A bulk transition of a table is split in the same way (`../table/table.ts`). A *gather* sorts its
+ * messages into *parts* that share no rows, and each part is a subtask. Their values combine by set
+ * union, which obeys both laws, and the next gather merges them into the new root. The table's own
+ * program need not obey the laws, because each row receives its messages in a defined order. A table's
+ * transactions can read any row, so they are not split: one lane runs them one after another.
+ *
+ * The rules are in spec/protocol/algebra.md.
+ */
+import { assert, mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import { fixedBytes, oneOf, type Shape, struct, uint, union } from '../codec/schema.ts';
@@ -24,6 +46,44 @@ export type SubtaskResult =
   | { readonly ok: false; readonly class: ItemFailureClass; readonly item: number }
   /** No item failed, but a combine did. Which one depends on the seat, so it is not included. */
   | { readonly ok: false; readonly class: 'combine-failed'; readonly item: null };
+
+/** An outcome's code is its index here. Never reuse a code for another meaning. */
+export const itemOutcomes = ['ok', ...itemFailureClasses] as const;
+
+/** How a subtask was executed, in packed form because it may have 2^20 items. */
+export type PackedTrace = {
+  readonly subtask: number;
+  readonly first: number;
+  readonly plan: readonly number[] | Int32Array;
+  /** For each item: 0 if it was not run, otherwise 1 + the index of its outcome in `itemOutcomes`. */
+  readonly states: Uint8Array;
+  /** 32 bytes for each item; unspecified if the item has no value. */
+  readonly hashes: Uint8Array;
+  /** 32 bytes for each combine; null if anything failed. */
+  readonly folds: Uint8Array | null;
+};
+
+/** The number of items up to the lowest failing one. Every seat maps these, whatever its order. */
+export function decidingItemCount({ states }: PackedTrace): number {
+  assert(states.length > 0, 'a subtask has items');
+  for (let position = 0; position < states.length; position++) {
+    assert(states[position] !== 0, 'every item below the lowest failing one was mapped');
+    if (states[position] !== 1) return position + 1;
+  }
+  return states.length;
+}
+
+/** The result of a subtask, which does not depend on the plan that the seat followed. */
+export function subtaskResult(trace: PackedTrace): SubtaskResult {
+  const { first, states, hashes, folds } = trace;
+  const position = decidingItemCount(trace) - 1;
+  const last = itemOutcomes[states[position]! - 1];
+  assert(last !== undefined, 'an item has an outcome');
+  if (last !== 'ok') return { ok: false, class: last, item: first + position };
+  if (folds === null) return { ok: false, class: 'combine-failed', item: null };
+  assert(folds.length === position * digestBytes, 'each combine has a value');
+  return { ok: true, valueHash: (folds.length > 0 ? folds : hashes).slice(-digestBytes) };
+}
 
 /** One leaf of laneRoot. */
 export type LaneLeaf = {

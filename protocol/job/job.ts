@@ -8,8 +8,8 @@
  * - *Items* are the parts of the input; the program is called once for each.
  * - *Subtasks* are runs of consecutive items that are executed together (`split.ts`).
  * - The subtasks are divided among *lanes*; all seats of a lane execute the same subtasks.
- * - *Statements* (`statement.ts`) are what the drawn seats sign about their lane: commit, abstain,
- *   reveal, open.
+ * - *Statements* (`statement.ts`) are what the drawn seats sign about their lane: `commit`, `name`
+ *   and `publish`, or `abstain`.
  *
  * `admit.ts` has the checks that need only the job. Balance, time and replay depend on the chain and
  * are checked by the ledger. The rules are in spec/protocol/job.md.

@@ -106,7 +106,7 @@ const statementShape = union({
   publish: publishShape,
 });
 
-/** A message that a seat signs about its work on a job, such as a commit or a reveal. */
+/** A message that a seat signs about its work on a job, such as a commit or a name. */
 export type Statement = ShapeOf<typeof statementShape>;
 export type StatementKind = Statement['kind'];
 export const statementKinds = ['commit', 'abstain', 'reveal', 'open', 'name', 'publish'] as const;

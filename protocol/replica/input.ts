@@ -15,6 +15,7 @@ export type LaneOutcome =
       readonly claim: LaneClaim;
       /** Only version 1 opens items; null for a lane that has no transcript. */
       readonly transcript: LaneTranscript | null;
+      /** The root of the transcript; zeros without one. */
       readonly workRoot: Uint8Array;
       /** The lane's value, if it is small enough to be sent in a reveal. */
       readonly inlineValue: Uint8Array | null;

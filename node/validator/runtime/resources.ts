@@ -1,6 +1,7 @@
 /** Opens the resources that a node needs before it runs: store, blobs and network. */
 
 import { join } from 'node:path';
+import { transcriptWriter } from '../../../protocol/algebra/legacy/transcript.ts';
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { Certificate } from '../../../protocol/consensus/message.ts';
 import type { Signer } from '../../../protocol/crypto/signature.ts';
@@ -327,6 +328,7 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
       tell(parts, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
     keep: (cid) => keepResult(parts, hex(duty.job), cid),
     outputs: parts.outputs,
+    ...(parts.rules.features.hiddenLanes ? {} : { startTranscript: transcriptWriter }),
     tables: parts.tables.lane,
     lie: options.fault === 'wrong-result',
     refused: options.unchecked

@@ -1,8 +1,7 @@
 /** Re-executes subtasks of a receipt on this machine, from the reader's own copy of the input. */
 
 import { randomBytes } from 'node:crypto';
-import { subtaskWorkStretches } from '../../../protocol/algebra/legacy/work.ts';
-import type { SubtaskResult } from '../../../protocol/algebra/result.ts';
+import { type SubtaskResult, subtaskResult } from '../../../protocol/algebra/result.ts';
 import { mark } from '../../../protocol/assert.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import type { Audit } from '../../../protocol/receipt/job/audit.ts';
@@ -12,7 +11,6 @@ import {
   sameResult,
 } from '../../../protocol/receipt/job/reexecution.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
-import { runInSlices } from '../../base/async.ts';
 import type { ItemSource, LocalSandbox } from '../../base/interfaces.ts';
 
 /** The local result of each drawn subtask; null if this machine cannot run it. */
@@ -74,7 +72,5 @@ async function runTask(
   const outcome = await executor.runSubtask(run, signal);
   if (outcome.kind === 'local') return null;
   const { states, hashes, folds, mapFuel } = outcome;
-  const trace = { subtask, first, plan, states, hashes, folds };
-  const { result } = await runInSlices(subtaskWorkStretches(trace, new Uint8Array(32)));
-  return { result, mapFuel };
+  return { result: subtaskResult({ subtask, first, plan, states, hashes, folds }), mapFuel };
 }

@@ -1,4 +1,12 @@
-/** A seat's commitment to its work on a lane; opens single items of it and verifies openings. */
+/**
+ * A seat's commitment to its work on a lane, which only rules 1 use.
+ *
+ * The *transcript* has two trees for each subtask (`work.ts`), and *workRoot* is the root over all of
+ * them. A seat commits to workRoot before anybody reveals a result. A seat that is drawn in a later
+ * wave could copy a revealed result, so it must also *open* single items of its transcript.
+ *
+ * The rules are in spec/protocol/legacy.md.
+ */
 import { assert, mark } from '../../assert.ts';
 import { fixedBytes, nullable, oneOf, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import type { Digest } from '../../crypto/hash.ts';
@@ -6,13 +14,14 @@ import { leafHash, listProofShape, verifyInclusion } from '../../merkle/list.ts'
 import { type LeafHasher, type ListTree, listTreeStretches, treeProof } from '../../merkle/tree.ts';
 import { digestBytes, itemCountMax, subtaskCountMax } from '../../params.ts';
 import type { Resumable } from '../../steps.ts';
+import { itemOutcomes, type PackedTrace } from '../result.ts';
 import {
   itemLeaf,
   itemLeafHasher,
   itemOf,
-  itemOutcomes,
   leafOfWork,
   type SubtaskWork,
+  subtaskWorkStretches,
   workLeaf,
 } from './work.ts';
 
@@ -23,6 +32,22 @@ export type LaneTranscript = {
   readonly workTree: ListTree;
   readonly workRoot: Digest;
 };
+
+/** Builds a transcript while a lane runs. Subtasks are added in ascending order. */
+export type TranscriptWriter = {
+  readonly add: (trace: PackedTrace) => Resumable<void>;
+  readonly finish: () => Resumable<LaneTranscript>;
+};
+
+export function transcriptWriter(saltKey: Uint8Array): TranscriptWriter {
+  const works: SubtaskWork[] = [];
+  return {
+    *add(trace) {
+      works.push(yield* subtaskWorkStretches(trace, saltKey));
+    },
+    finish: () => laneTranscriptStretches(works),
+  };
+}
 
 /** Commits to the subtasks of a lane, in ascending order. @see spec/protocol/legacy.md N18 */
 export function* laneTranscriptStretches(works: readonly SubtaskWork[]): Resumable<LaneTranscript> {

@@ -1,20 +1,8 @@
 /**
- * The commitment of a seat to its work on one subtask, as two Merkle trees.
- *
- * A program maps items to values and combines values. Combining is commutative and associative, so a
- * subtask may be computed in any order. Each seat uses an order and a bracketing of its own
- * (`execution-order.ts`): seats that copy from each other, or programs that break these laws, are
- * exposed.
+ * The commitment of a seat to its work on one subtask under rules 1, as two Merkle trees.
  *
  * - *Tree A* has one salted leaf for each item: its outcome and the hash of its value.
- * - *Tree B* follows the bracketing: the hash of every intermediate value.
- * - *workRoot* is the root over all subtasks of a lane (`transcript.ts`). A seat commits to it
- *   before anybody reveals a result, and can later open single items of it.
- * - *laneRoot* (`result.ts`) is the root over the results alone. It depends on neither salts nor order,
- *   so all honest seats compute the same root.
- *
- * Long hash computations are generators (`…Stretches`), which a node interleaves with other work. The
- * rules are in spec/protocol/algebra.md and legacy.md.
+ * - *Tree B* follows the seat's bracketing: the hash of every intermediate value.
  */
 import { assert, mark } from '../../assert.ts';
 import { type Frame, hashFrame } from '../../crypto/frame.ts';
@@ -23,21 +11,16 @@ import { leafHash } from '../../merkle/list.ts';
 import { type LeafHasher, type ListTree, listTreeStretches } from '../../merkle/tree.ts';
 import { digestBytes } from '../../params.ts';
 import { type Resumable, stretchHashCount } from '../../steps.ts';
-import { combineEntry, itemSalt } from '../execution-order.ts';
-import type { ItemFailureClass, ItemResult, SubtaskResult } from '../result.ts';
-
-/** How a subtask was executed, in packed form because it may have 2^20 items. */
-export type PackedTrace = {
-  readonly subtask: number;
-  readonly first: number;
-  readonly plan: readonly number[] | Int32Array;
-  /** For each item: 0 if it was not run, otherwise 1 + the index of its outcome in `itemOutcomes`. */
-  readonly states: Uint8Array;
-  /** 32 bytes for each item; unspecified if the item has no value. */
-  readonly hashes: Uint8Array;
-  /** 32 bytes for each combine; null if anything failed. */
-  readonly folds: Uint8Array | null;
-};
+import { combineEntry } from '../execution-order.ts';
+import {
+  decidingItemCount,
+  type ItemFailureClass,
+  type ItemResult,
+  itemOutcomes,
+  type PackedTrace,
+  type SubtaskResult,
+  subtaskResult,
+} from '../result.ts';
 
 /** A seat's commitment to one subtask. Its leaves are recomputed when they are needed. */
 export type SubtaskWork = {
@@ -59,9 +42,6 @@ export type SubtaskWork = {
 /** The name of an item's outcome in tree A. */
 export type ItemOutcome = 'ok' | ItemFailureClass;
 
-/** An outcome's code in tree A is its index here. Never reuse a code for another meaning. */
-export const itemOutcomes = ['ok', 'trap', 'bad-value', 'out-of-fuel', 'too-deep'] as const;
-
 /** Hashed in place of a missing digest; no digest is this short. */
 const nothing = new Uint8Array(0);
 
@@ -73,6 +53,15 @@ export type ItemLeaf = {
   /** Null unless the outcome is `ok`. */
   readonly valueHash: Uint8Array | null;
 };
+
+/**
+ * The salt of one item, by its index in the job.
+ * @see spec/protocol/legacy.md N6
+ */
+export function itemSalt(saltKey: Uint8Array, subtask: number, item: number): Digest {
+  mark('N6');
+  return hash('salt', saltKey, subtask, item);
+}
 
 /**
  * The data of an item's leaf in tree A. Without the salt, nobody can test guesses against it.
@@ -112,10 +101,11 @@ export function* subtaskWorkStretches(
   saltKey: Uint8Array,
 ): Resumable<SubtaskWork> {
   const { subtask, first, states, hashes } = trace;
-  const committed = committedCount(trace);
+  const committed = decidingItemCount(trace);
+  const result = subtaskResult(trace);
+  mark(result.ok || result.item === null ? 'N13' : 'N14');
   const leaves = itemLeafHasher({ subtask, first, states, hashes, saltKey });
   const treeA = yield* listTreeStretches(committed, leaves);
-  const result = resultOf(trace, committed);
   const rootB = result.ok ? yield* evaluationRoot(trace) : null;
   return {
     subtask,
@@ -170,38 +160,12 @@ export function itemLeafHasher(
   };
 }
 
-/** The number of items up to the lowest failing one. Every seat maps these, whatever its order. */
-function committedCount({ states }: PackedTrace): number {
-  assert(states.length > 0, 'a subtask has items');
-  for (let position = 0; position < states.length; position++) {
-    assert(states[position] !== 0, 'every item below the lowest failing one was mapped');
-    if (states[position] === 1) continue;
-    mark('N14');
-    return position + 1;
-  }
-  mark('N13');
-  return states.length;
-}
-
-function resultOf(trace: PackedTrace, committed: number): SubtaskResult {
-  const { first, states, hashes, folds } = trace;
-  const last = itemOutcomes[states[committed - 1]! - 1];
-  assert(last !== undefined, 'an item has an outcome');
-  if (last !== 'ok') return { ok: false, class: last, item: first + committed - 1 };
-  if (folds === null) return { ok: false, class: 'combine-failed', item: null };
-  return { ok: true, valueHash: (folds.length > 0 ? folds : hashes).slice(-digestBytes) };
-}
-
 /**
  * The root of tree B: the evaluation itself, in the seat's order and bracketing.
  * @see spec/protocol/legacy.md N15, N16
  */
 function* evaluationRoot({ plan, first, states, hashes, folds }: PackedTrace): Resumable<Digest> {
-  const count = states.length;
-  assert(
-    folds !== null && plan.length === 2 * count - 1 && folds.length === (count - 1) * digestBytes,
-    'each combine has a value',
-  );
+  assert(folds !== null && plan.length === 2 * states.length - 1, 'a plan covers its subtask');
   const leaf = hashFrame('tree-b-leaf', [8, digestBytes]);
   const inner = hashFrame('tree-b-node', [digestBytes, digestBytes, digestBytes]);
   const nodes: Digest[] = [];

@@ -7,7 +7,6 @@ import { describe, expect, test } from 'vitest';
 import {
   combineEntry,
   foldPlan,
-  itemSalt,
   noiseSeed,
   saltInput,
 } from '../../../protocol/algebra/execution-order.ts';
@@ -18,15 +17,11 @@ import {
   type SubtaskSize,
   verifyOpening,
 } from '../../../protocol/algebra/legacy/transcript.ts';
-import {
-  itemLeaf,
-  itemOutcomes,
-  leafOfWork,
-  workLeaf,
-} from '../../../protocol/algebra/legacy/work.ts';
+import { itemLeaf, itemSalt, leafOfWork, workLeaf } from '../../../protocol/algebra/legacy/work.ts';
 import {
   type ItemResult,
   itemFailureClasses,
+  itemOutcomes,
   type LaneLeaf,
   laneFoldFailure,
   laneLeafCodec,

@@ -3,13 +3,8 @@
  */
 
 import { partitionsSum, sumDigest } from '../../../node/engines/sql/stages/exchange.ts';
-import {
-  foldPlan,
-  itemSalt,
-  noiseSeed,
-  saltInput,
-} from '../../../protocol/algebra/execution-order.ts';
-import { leafOfWork } from '../../../protocol/algebra/legacy/work.ts';
+import { foldPlan, noiseSeed, saltInput } from '../../../protocol/algebra/execution-order.ts';
+import { itemSalt, leafOfWork } from '../../../protocol/algebra/legacy/work.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';

@@ -6,9 +6,9 @@ import {
   signedTransactionCodec,
 } from '../../../protocol/account/transaction.ts';
 import type { Opening } from '../../../protocol/algebra/legacy/transcript.ts';
-import { itemOutcomes } from '../../../protocol/algebra/legacy/work.ts';
 import {
   itemFailureClasses,
+  itemOutcomes,
   type LaneLeaf,
   laneLeafCodec,
 } from '../../../protocol/algebra/result.ts';

@@ -21,7 +21,7 @@ import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import { rotation } from '../../../base/fair-queue.ts';
 import { type LaneParts, runLane } from './execute.ts';
 
-/** Maximum concurrent lanes per node. Each may hold the trees of a million items in memory. */
+/** Maximum concurrent lanes per node. Each may hold the hashes of a million items in memory. */
 export const laneCountMax = 8;
 /**
  * Number of queued lanes above which each additional lane is reported to the operator. The queue is

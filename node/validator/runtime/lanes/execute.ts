@@ -2,18 +2,15 @@
 
 import { randomBytes } from 'node:crypto';
 import { foldPlanStretches, noiseSeed } from '../../../../protocol/algebra/execution-order.ts';
-import { laneTranscriptStretches } from '../../../../protocol/algebra/legacy/transcript.ts';
-import {
-  type SubtaskWork,
-  subtaskWorkStretches,
-} from '../../../../protocol/algebra/legacy/work.ts';
+import type { TranscriptWriter } from '../../../../protocol/algebra/legacy/transcript.ts';
 import {
   type LaneLeaf,
   laneFoldFailure,
   subtaskLeaf,
+  subtaskResult,
 } from '../../../../protocol/algebra/result.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import type { Digest } from '../../../../protocol/crypto/hash.ts';
+import { type Digest, zeroDigest } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { itemCount } from '../../../../protocol/job/job.ts';
 import { foldFuelOf } from '../../../../protocol/job/paid-fuel.ts';
@@ -61,6 +58,8 @@ export type LaneParts = SupplyParts & {
   readonly keep: (cid: Uint8Array) => void;
   /** Keeps the values of subtasks, for programs whose outputs are fetched from the seats. */
   readonly outputs?: Pick<KeptOutputs, 'put'>;
+  /** Starts the transcript of the seat's work; absent unless the rules can ask the seat to open it. */
+  readonly startTranscript?: (saltKey: Uint8Array) => TranscriptWriter;
   /** Absent if no table lanes are run. */
   readonly tables?: TableLaneParts;
   /** Falsifies the reported result, for a seat that simulates a dishonest validator. */
@@ -124,7 +123,7 @@ async function execute(
   const turn = hex(duty.job);
   const rationed = duty.isRationed ? { isRationed: duty.isRationed } : {};
   const fuel = { item: job.fuelItem, combine: job.fuelCombine, ...rationed };
-  const works: SubtaskWork[] = [];
+  const writer = parts.startTranscript?.(duty.saltKey) ?? null;
   const fold = laneFold(programPath, duty, parts.executor, signal);
   const keepOutput = parts.outputs && (await laneOutputs(programPath, duty.job, parts.outputs));
   const leaves: LaneLeaf[] = [];
@@ -159,11 +158,11 @@ async function execute(
     const { first, end } = rangeOf(at);
     const { states, hashes, folds } = outcome;
     const trace = { subtask, first, plan, states, hashes, folds };
-    const work = await runYielding(subtaskWorkStretches(trace, duty.saltKey), signal);
-    works.push(work);
-    leaves.push({ subtask, result: work.result });
-    if (outcome.value !== null && work.result.ok) {
-      if ((await keepOutput?.(work.result.valueHash, outcome.value)) === false)
+    const result = subtaskResult(trace);
+    leaves.push({ subtask, result });
+    if (writer !== null) await runYielding(writer.add(trace), signal);
+    if (outcome.value !== null && result.ok) {
+      if ((await keepOutput?.(result.valueHash, outcome.value)) === false)
         throw new Abstention('unavailable');
       sample.add(outcome.value);
     }
@@ -172,8 +171,8 @@ async function execute(
     parts.progress(duty.key, end - first, used);
   };
   for await (const outcome of parts.journal?.replay() ?? [])
-    await take(works.length, await planOf(works.length), outcome);
-  const rest = { first: works.length, count: subtasks.length, prepare };
+    await take(leaves.length, await planOf(leaves.length), outcome);
+  const rest = { first: leaves.length, count: subtasks.length, prepare };
   for await (const { at, plan, outcome } of runSubtasks(executor, rest, signal)) {
     if (outcome.kind === 'local') throw new Abstention(outcome.class);
     supply.release(at);
@@ -192,7 +191,7 @@ async function execute(
       throw new Abstention('lawless');
     }
   }
-  return finish(parts, works, { leaves, mapFuel }, value, signal);
+  return finish(parts, writer, { leaves, mapFuel }, value, signal);
 }
 
 /** Runs long work while yielding to the event loop. An aborted lane abstains as `killed`. */
@@ -233,7 +232,7 @@ function* generatedSources({ first, end }: ItemRange): Resumable<readonly ItemSo
 
 async function finish(
   { blobs, keep, lie }: LaneParts,
-  works: readonly SubtaskWork[],
+  writer: TranscriptWriter | null,
   { leaves, mapFuel }: { readonly leaves: readonly LaneLeaf[]; readonly mapFuel: bigint },
   honest: Uint8Array | null,
   signal: AbortSignal,
@@ -250,13 +249,13 @@ async function finish(
     blobs.putAs(cid, bytes).then(() => kept(cid)),
     value === null ? null : blobs.put(value).then(kept),
   ]);
-  const transcript = await runYielding(laneTranscriptStretches(works), signal);
+  const transcript = writer && (await runYielding(writer.finish(), signal));
   return {
     kind: 'done',
     // The list's content id contains its root, which is the lane root.
     claim: { laneRoot: cidDigest(cid) as Digest, valueCid, mapFuel },
     transcript,
-    workRoot: transcript.workRoot,
+    workRoot: transcript?.workRoot ?? zeroDigest,
     inlineValue: value !== null && value.length <= inlineValueBytesMax ? value : null,
   };
 }
