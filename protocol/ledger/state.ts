@@ -293,18 +293,20 @@ export class StateCursor {
     this.#put(recordCodec, stateKeys.job(id), record);
   }
 
+  hasLane(id: Uint8Array, lane: number): boolean {
+    const key = stateKeys.lane(id, lane);
+    const changed = this.#changes.get(byteText(key));
+    return changed === undefined ? mapGet(this.#base, key) !== null : changed.value !== null;
+  }
+
+  // The package has released these four methods. Its own code uses `laneEntry` and `legacyLaneEntry`.
+
   /** A lane of rules 1. For all later rules, use `hidden`. */
   lane(id: Uint8Array, lane: number): LegacyLane | null {
     return this.#get(legacyLaneCodec, stateKeys.lane(id, lane));
   }
   setLane(id: Uint8Array, lane: number, state: LegacyLane | null): void {
     this.#put(legacyLaneCodec, stateKeys.lane(id, lane), state);
-  }
-
-  hasLane(id: Uint8Array, lane: number): boolean {
-    const key = stateKeys.lane(id, lane);
-    const changed = this.#changes.get(byteText(key));
-    return changed === undefined ? mapGet(this.#base, key) !== null : changed.value !== null;
   }
 
   /** A lane of rules 2 and later, which hides its claims until one is accepted. */

@@ -1,20 +1,19 @@
 /** Pays the seats that ran the turns of machines, or a group of orders. */
 
-import { mark } from '../assert.ts';
+import { mark, present } from '../assert.ts';
 import { builtInAddress } from '../crypto/built-in-addresses.ts';
 import { pricingOf } from './contract-calls.ts';
 import { seatsOf } from './epochs/epoch-change.ts';
 import { rulesOfLane } from './job-record.ts';
 import type { EndedJob } from './jobs/end.ts';
+import { endedLanes } from './jobs/end.ts';
 import { paidSlots } from './jobs/jobs.ts';
 import type { TaskLedger } from './tasks/store.ts';
 
 /** The keys of the seats that a settled turn pays. */
-export function earnersOf(
-  { cursor, rules }: TaskLedger,
-  { id, record, hidden }: EndedJob,
-): readonly Uint8Array[] {
-  const lane = hidden[0]!;
+export function earnersOf({ cursor, rules }: TaskLedger, ended: EndedJob): readonly Uint8Array[] {
+  const { id, record } = ended;
+  const lane = present(endedLanes(ended)[0], 'the lane of a task');
   const worked = paidSlots(lane, rulesOfLane(id, record, rules.genesis.parameters, 0));
   const seats = seatsOf(cursor, record.plan!, rules);
   return (worked.length > 0 ? worked : lane.slots).map(({ seat }) => seats[seat]!.publicKey);

@@ -11,7 +11,9 @@ import type { ChainState } from '../ledger/chain.ts';
 import { entryOf } from '../ledger/contract-calls.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
 import { hidesClaims } from '../ledger/job-record.ts';
+import { laneEntry } from '../ledger/jobs/lane-entry.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
+import { legacyLaneEntry } from '../ledger/legacy/jobs.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { hasTaskBacklog } from '../ledger/task-scheduler.ts';
@@ -82,7 +84,7 @@ function isPast(cursor: StateCursor, statement: Statement): boolean {
 }
 
 function isPastInLegacyLane(cursor: StateCursor, statement: Statement): boolean {
-  const lane = cursor.lane(statement.job, statement.lane)!;
+  const lane = legacyLaneEntry(cursor, statement.job, statement.lane).existing();
   if (lane.outcome !== 'open') return true;
   const wave = lane.waves[statement.wave];
   if (wave === undefined) return false;
@@ -112,7 +114,7 @@ function isPastInLegacyLane(cursor: StateCursor, statement: Statement): boolean 
 }
 
 function isPastInHiddenLane(cursor: StateCursor, statement: Statement): boolean {
-  const lane = cursor.hidden(statement.job, statement.lane)!;
+  const lane = laneEntry(cursor, statement.job, statement.lane).existing();
   if (lane.outcome !== 'open') return true;
   const wave = lane.waves[statement.wave];
   if (wave === undefined) return false;
@@ -148,7 +150,9 @@ function isPlaceable(cursor: StateCursor, signed: SignedStatement): boolean {
   const { job, lane, wave } = signed.statement;
   if (isOrdered(cursor, signed) || !cursor.hasLane(job, lane)) return false;
   const isHidden = hidesClaims(cursor.job(job)!);
-  const { waves } = isHidden ? cursor.hidden(job, lane)! : cursor.lane(job, lane)!;
+  const { waves } = isHidden
+    ? laneEntry(cursor, job, lane).existing()
+    : legacyLaneEntry(cursor, job, lane).existing();
   return waves[wave] !== undefined;
 }
 

@@ -11,6 +11,8 @@ import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { machinePrice } from '../ledger/contract-calls.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
 import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/job-record.ts';
+import { laneEntry } from '../ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry } from '../ledger/legacy/jobs.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
@@ -85,7 +87,7 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
     // A block can end a job for which it drew more seats. The lane no longer exists in that case.
     if (record.ended !== null) continue;
     if (!hidesClaims(record)) {
-      const lane = cursor.lane(ref.job, ref.lane)!;
+      const lane = legacyLaneEntry(cursor, ref.job, ref.lane).existing();
       if (lane.outcome !== 'open') continue;
       const { base, drawId, closeMs, commitClose } = currentWave(lane);
       const wave = lane.waves.length - 1;
@@ -97,7 +99,7 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
       yield { ref, record, wave, base, drawId, fetchUntilMs: closeMs, seats, earlier: [] };
       continue;
     }
-    const lane = cursor.hidden(ref.job, ref.lane)!;
+    const lane = laneEntry(cursor, ref.job, ref.lane).existing();
     if (lane.outcome !== 'open') continue;
     const fetchUntilMs = Math.max(
       lastWave(lane).dueMs + cursor.skippedMs(),
@@ -212,8 +214,8 @@ function followDuty(state: ReplicaState, held: DutyState, cursor: StateCursor): 
   const record = cursor.job(job);
   const isRunning = record?.plan != null && cursor.hasLane(job, number);
   const isHidden = isRunning && hidesClaims(record);
-  const lane = isRunning && !isHidden ? cursor.lane(job, number) : null;
-  const hidden = isHidden ? cursor.hidden(job, number) : null;
+  const lane = isRunning && !isHidden ? legacyLaneEntry(cursor, job, number).get() : null;
+  const hidden = isHidden ? laneEntry(cursor, job, number).get() : null;
   const open = lane ?? hidden;
   // The lane closed, or our fork lost: the final chain is past the draw's height and lacks this draw.
   const wave = open?.outcome === 'open' ? open.waves[at] : undefined;

@@ -15,7 +15,8 @@ import { leadingClaim } from '../lane/legacy/votes.ts';
 import { leadingVotes } from '../lane/votes.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { hidesClaims, type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
-import { rulesOfLegacyLane } from '../ledger/legacy/jobs.ts';
+import { laneEntry } from '../ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry, rulesOfLegacyLane } from '../ledger/legacy/jobs.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { one, type Ratio, ratio } from '../ratio.ts';
 import { jointBound, laneBound } from '../sampling/accept-table.ts';
@@ -69,11 +70,14 @@ export function describeJob(
     lanes.push(
       hidesClaims(record)
         ? describeLane(
-            cursor.hidden(id, lane)!,
+            laneEntry(cursor, id, lane).existing(),
             rulesOfLane(id, record, rules.genesis.parameters, lane),
             cursor.skippedMs(),
           )
-        : describeLegacyLane(cursor.lane(id, lane)!, rulesOfLegacyLane(record, rules, lane)),
+        : describeLegacyLane(
+            legacyLaneEntry(cursor, id, lane).existing(),
+            rulesOfLegacyLane(record, rules, lane),
+          ),
     );
   }
   const worst = lanes.reduce(

@@ -1,4 +1,5 @@
 /** Hidden lanes as they will be once the statements in the mempool are ordered. */
+
 import { hex, unhex } from '../bytes.ts';
 import type { SignedStatement } from '../job/statement.ts';
 import type { LaneRules, LaneState } from '../lane/lane.ts';
@@ -8,6 +9,7 @@ import type { ChainState } from '../ledger/chain.ts';
 import type { NetworkParameters } from '../ledger/genesis.ts';
 import { unlessFault } from '../ledger/item-fault.ts';
 import { rulesOfLane } from '../ledger/job-record.ts';
+import { laneEntry } from '../ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isOrderable, rankOf } from './block-content.ts';
 import type { Pool } from './mempool.ts';
@@ -90,7 +92,10 @@ export function advancesLanes({ pool, rules }: ReplicaState, chain: ChainState):
   return [...jobs].some((name) => {
     const job = unhex(name)!;
     for (let lane = 0; lane < cursor.job(job)!.plan!.lanes; lane++)
-      if (!accepted.has(`${name}/${lane}`) && cursor.hidden(job, lane)!.outcome === 'open')
+      if (
+        !accepted.has(`${name}/${lane}`) &&
+        laneEntry(cursor, job, lane).existing().outcome === 'open'
+      )
         return false;
     return true;
   });
@@ -106,7 +111,7 @@ function moveOf(
   const { job, lane: number } = pool.statements.get(id!)!.signed.statement;
   const cursor = new StateCursor(chain.map);
   const record = cursor.job(job);
-  const lane = record === null ? null : cursor.hidden(job, number);
+  const lane = record === null ? null : laneEntry(cursor, job, number).get();
   if (lane === null || lane.outcome !== 'open') return 'none';
   const rules = rulesOfLane(job, record!, parameters, number);
   const timeMs = cursor.runningMs(chain.header.timeMs);

@@ -1,4 +1,5 @@
 /** Sends our statements to their lane and the next leaders, and decides when gossip has to take over. */
+
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../bytes.ts';
 import { parentOf } from '../consensus/chain.ts';
@@ -6,6 +7,7 @@ import { type SignedStatement, type Statement, signedStatementCodec } from '../j
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { hidesClaims, rulesOfLane } from '../ledger/job-record.ts';
+import { laneEntry } from '../ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isOrdered } from './block-content.ts';
 import { fallbackMs, otherThanSelf } from './collectors.ts';
@@ -45,7 +47,7 @@ function laneSeats({ final, rules }: ReplicaState, statement: Statement): readon
   const record = cursor.job(statement.job)!;
   if (statement.kind === 'abstain' || !hidesClaims(record)) return null;
   if (!sameBytes(record.plan!.seatSetHash, rules.ledger.seatSet)) return null;
-  const { waves, slots } = cursor.hidden(statement.job, statement.lane)!;
+  const { waves, slots } = laneEntry(cursor, statement.job, statement.lane).existing();
   return waves.length === 1 ? slots.map(({ seat }) => seat) : null;
 }
 
@@ -105,7 +107,7 @@ function sendToLaterLeaders(
 
 /** When gossip must start to meet a statement's deadline; null if its phase has not begun. */
 function deadlineAt(state: ReplicaState, chain: ChainState, statement: Statement): number | null {
-  const wave = new StateCursor(chain.map).hidden(statement.job, statement.lane)?.waves[0];
+  const wave = laneEntry(new StateCursor(chain.map), statement.job, statement.lane).get()?.waves[0];
   if (wave === undefined || wave.closed !== null) return state.now;
   const { dueMs, commitClose } = wave;
   if (statement.kind !== 'commit' && commitClose === null) return null;
@@ -155,7 +157,7 @@ export function withoutEarlyClaims(
     const at = { height: parent.header.height + 1, timeMs };
     const { waves, slots } = withPendingStatements(
       state.pool,
-      cursor.hidden(job, lane)!,
+      laneEntry(cursor, job, lane).existing(),
       rules,
       at,
     );

@@ -1,4 +1,5 @@
 /** Generates a hostile peer's messages: junk, and anything that faulty seats and outsiders can sign. */
+
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { leaderOf } from '../../protocol/consensus/seats.ts';
 import { type Digest, hash, zeroDigest } from '../../protocol/crypto/hash.ts';
@@ -10,6 +11,7 @@ import {
 } from '../../protocol/job/statement.ts';
 import { itemsRoot } from '../../protocol/ledger/block.ts';
 import { type Header, proposalCodec, proposalMessage } from '../../protocol/ledger/header.ts';
+import { legacyLaneEntry } from '../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
@@ -112,7 +114,7 @@ function statement(hand: Hand, victim: ReplicaState): Uint8Array {
   const { below } = hand.chance;
   const cursor = new StateCursor(victim.final.map);
   const [open] = cursor.open();
-  const lane = open === undefined ? null : cursor.lane(open, 0);
+  const lane = open === undefined ? null : legacyLaneEntry(cursor, open, 0).get();
   const drawId = lane?.waves.at(-1)?.drawId ?? digest();
   const wave = Math.max((lane?.waves.length ?? 1) - 1, 0);
   const at = { seat: liar(), job: open ?? digest(), lane: below(3), wave, drawId };

@@ -1,6 +1,7 @@
 // Goal: each change in version 2 was needed: the old behavior fails where the new behavior does not.
 // Method: each seeded scenario runs twice: under version 1 or with the rule removed, and under the
 // current rules. Both outcomes are asserted.
+
 import crypto from 'node:crypto';
 import { syncBuiltinESMExports } from 'node:module';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -17,6 +18,8 @@ import { jobId, signedJobCodec } from '../../protocol/job/job.ts';
 import type { SignedStatement } from '../../protocol/job/statement.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
 import { recordStayBlocks } from '../../protocol/ledger/jobs/jobs.ts';
+import { laneEntry } from '../../protocol/ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry } from '../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { boot, nothingKept } from '../../protocol/replica/boot.ts';
@@ -41,7 +44,9 @@ function drawnJob(world: LedgerWorld) {
   world.block();
   const lane = () => {
     const cursor = new StateCursor(world.tip.map);
-    return world.genesis.version === 1 ? cursor.lane(id, 0)! : cursor.hidden(id, 0)!;
+    return world.genesis.version === 1
+      ? legacyLaneEntry(cursor, id, 0).existing()
+      : laneEntry(cursor, id, 0).existing();
   };
   const finish = (said: () => readonly SignedStatement[]) => {
     for (let block = 0; block < 400 && world.record(id)!.ended === null; block++)

@@ -1,4 +1,5 @@
 /** Takes a job through a simulated network, with the real node inside or outside its lanes. */
+
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { type LaneParts, runLane } from '../../../node/validator/runtime/lanes/execute.ts';
 import { hex } from '../../../protocol/bytes.ts';
@@ -15,6 +16,7 @@ import {
 } from '../../../protocol/job/statement.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isOrdered } from '../../../protocol/replica/block-content.ts';
@@ -110,7 +112,7 @@ async function exchangeStatements(
   const cursor = new StateCursor(chain.map);
   const { lanes, perLane } = cursor.job(job)!.plan!;
   const slots = Array.from({ length: lanes }, (_, lane) => {
-    const { waves, slots } = cursor.hidden(job, lane)!;
+    const { waves, slots } = laneEntry(cursor, job, lane).existing();
     return slots.map(({ seat }) => ({ seat, job, lane, wave: 0, drawId: waves[0]!.drawId }));
   }).flat();
   const own = slots.find(({ seat }) => seat === realSeat);

@@ -1,10 +1,13 @@
 /** The routes that show how a job or a transition was divided among validators. */
+
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { acceptedClaim } from '../../../protocol/lane/lane.ts';
 import { legacySlotVerdict } from '../../../protocol/lane/legacy/lane.ts';
 import { slotVerdicts } from '../../../protocol/lane/votes.ts';
 import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { hidesClaims, type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { tableTaskOf } from '../../../protocol/ledger/tasks/store.ts';
@@ -80,7 +83,7 @@ type JobInState = {
 type ReportedLane = JobLanesView['lanes'][number];
 
 function laneView({ cursor, id, record, parameters }: JobInState, number: number): ReportedLane {
-  const lane = cursor.hidden(id, number)!;
+  const lane = laneEntry(cursor, id, number).existing();
   const verdicts = slotVerdicts(lane, rulesOfLane(id, record, parameters, number));
   const result = acceptedClaim(lane)?.valueCid ?? null;
   return {
@@ -98,7 +101,7 @@ function laneView({ cursor, id, record, parameters }: JobInState, number: number
 }
 
 function legacyLaneView({ cursor, id }: JobInState, number: number): ReportedLane {
-  const { slots, claims, accepted } = cursor.lane(id, number)!;
+  const { slots, claims, accepted } = legacyLaneEntry(cursor, id, number).existing();
   const result = accepted === null ? null : claims[accepted]!.valueCid;
   return {
     result: result && cidView(result),

@@ -1,6 +1,8 @@
 /** The progress of the job that a bulk batch is waiting for, as a table's status shows it. */
+
 import { laneSubtasks } from '../../../protocol/job/split.ts';
 import type { LaneState, Slot } from '../../../protocol/lane/lane.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import type { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { RoundProgress } from '../../api-schema/table-views.ts';
 
@@ -17,7 +19,7 @@ export function roundProgress(
   let acceptedParts = 0;
   let redraws = 0;
   for (let number = 0; number < laneCount; number++) {
-    const lane = cursor.hidden(job, number)!;
+    const lane = laneEntry(cursor, job, number).existing();
     if (lane.outcome === 'accepted')
       acceptedParts += laneSubtasks(record.subtasks, laneCount, number).length;
     redraws += lane.waves.length - 1;

@@ -1,6 +1,8 @@
 /** Remembers which seats were drawn for the latest groups of each table. Only they have a group's patch and log. */
+
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { recent } from '../../../protocol/lru.ts';
@@ -29,7 +31,7 @@ export function groupSeats(): GroupSeats {
       }
       for (const { job } of cursor.drawn()) {
         const task = machineStore(cursor).task(job).get();
-        const lane = cursor.hidden(job, 0);
+        const lane = laneEntry(cursor, job, 0).get();
         if (task?.kind !== 'group' || lane === null) continue;
         const seats = seatsOf(cursor, cursor.job(job)!.plan!, rules);
         // A seat that has missed an earlier wave is probably down.

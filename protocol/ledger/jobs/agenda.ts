@@ -1,8 +1,10 @@
 /** The agenda in the state: which lanes to check, and when. All its times are in running time. */
+
 import { hex } from '../../bytes.ts';
 import { type LaneState, lastWave } from '../../lane/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { behind } from '../weight.ts';
+import { laneEntry } from './lane-entry.ts';
 
 /** The length of one tick of the agenda, in milliseconds. */
 export const tickMs = 64;
@@ -16,7 +18,7 @@ export function keepLane(
   before: LaneState | null,
   after: LaneState,
 ): void {
-  cursor.setHidden(ref.job, ref.lane, after);
+  laneEntry(cursor, ref.job, ref.lane).set(after);
   cursor.touched.set(`${hex(ref.job)}/${ref.lane}`, ref);
   const { dueMs } = lastWave(after);
   if (before === null || lastWave(before).dueMs !== dueMs)
@@ -52,7 +54,8 @@ export function duePage(cursor: StateCursor, tick: number): readonly LaneRef[] {
 export function nextLookMs(cursor: StateCursor, fromMs: number, toMs: number): number {
   if (behind(cursor, 'lanes').get() !== null) return fromMs;
   // The deadlines of a lane stay in the agenda after the lane has ended.
-  const isOpen = ({ job, lane }: LaneRef): boolean => cursor.hidden(job, lane)?.outcome === 'open';
+  const isOpen = ({ job, lane }: LaneRef): boolean =>
+    laneEntry(cursor, job, lane).get()?.outcome === 'open';
   for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++)
     if (cursor.due(tick).some(isOpen) || cursor.duePages(tick).get() !== null) return tick * tickMs;
   return toMs;

@@ -11,6 +11,7 @@ import type { LedgerRules } from '../chain.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
 import type { JobRecord } from '../job-record.ts';
 import { type StateCursor, stateKeys } from '../state.ts';
+import { laneEntry } from './lane-entry.ts';
 
 /**
  * A snapshot of a job from the block that ended it. That block removes the job's lanes from the state.
@@ -25,6 +26,16 @@ export type EndedJob = {
   /** Set in version 2 networks, once the block is final. */
   readonly end?: ProvedEnd;
 };
+
+/** The lanes of an ended job. The fields have their released names, so use this function instead. */
+export function endedLanes(job: EndedJob): readonly LaneState[] {
+  return job.hidden;
+}
+
+/** The fields from which {@link endedLanes} reads. */
+export function endedLaneFields(lanes: readonly LaneState[]): Pick<EndedJob, 'lanes' | 'hidden'> {
+  return { lanes: [], hidden: lanes };
+}
 
 /** The encoded record of an ended job, with a proof against the state root of the block that ended it. */
 export type ProvedEnd = { readonly record: Uint8Array; readonly proof: MapProof };
@@ -84,9 +95,8 @@ export function endJob(
   rules: LedgerRules,
 ): Pick<EndedJob, 'record' | 'payments'> {
   const payments = pay(cursor, record, state, work, rules);
-  record.lanes.forEach((_, lane) => {
-    cursor.setLane(id, lane, null);
-  });
+  // Lanes of all kinds have the same keys.
+  for (const lane of record.lanes.keys()) laneEntry(cursor, id, lane).set(null);
   const last: JobRecord = { ...record, state, reason, escrow: 0n };
   cursor.setJob(id, last);
   return { record: last, payments };

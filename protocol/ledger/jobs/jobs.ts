@@ -28,7 +28,8 @@ import { closeLane, featuresOfJob, type JobRecord, rulesOfLane } from '../job-re
 import type { LaneRef, StateCursor } from '../state.ts';
 import { keepLane, lookAt, tickMs } from './agenda.ts';
 import { permutation, planJob, waveDrawId } from './draw.ts';
-import { type EndedJob, endJob, jobEnd, type LaneEnd } from './end.ts';
+import { type EndedJob, endedLaneFields, endJob, jobEnd, type LaneEnd } from './end.ts';
+import { laneEntry } from './lane-entry.ts';
 
 /** The number of blocks for which the record of an ended job stays in the state. */
 export const recordStayBlocks = 8_192;
@@ -107,7 +108,7 @@ function drawFurther(
   rules: LedgerRules,
 ): void {
   mark('L44');
-  const lane = cursor.hidden(ref.job, ref.lane)!;
+  const lane = laneEntry(cursor, ref.job, ref.lane).existing();
   const record = cursor.job(ref.job)!;
   const draw = {
     base: block.parent.height,
@@ -168,7 +169,7 @@ export function endJobs(
   const inspected = new Set<string>();
   for (const ref of [...due(cursor, block), ...cursor.touched.values()]) {
     const name = `${hex(ref.job)}/${ref.lane}`;
-    const before = cursor.hidden(ref.job, ref.lane);
+    const before = laneEntry(cursor, ref.job, ref.lane).get();
     if (inspected.has(name) || before === null || before.outcome !== 'open') continue;
     inspected.add(name);
     const after = work(cursor, ref.job, () => followLane(cursor, ref, before, block, rules));
@@ -215,7 +216,9 @@ function endIfDone(
   rules: LedgerRules,
 ): readonly EndedJob[] {
   const record = cursor.job(id)!;
-  const lanes = Array.from({ length: record.plan!.lanes }, (_, lane) => cursor.hidden(id, lane)!);
+  const lanes = Array.from({ length: record.plan!.lanes }, (_, lane) =>
+    laneEntry(cursor, id, lane).existing(),
+  );
   const rulesOf = (lane: number): LaneRules =>
     rulesOfLane(id, record, rules.genesis.parameters, lane);
   const end = jobEnd(lanes.map((lane, number) => laneEnd(lane, rulesOf(number))));
@@ -223,7 +226,7 @@ function endIfDone(
   mark('L46');
   const work = lanes.flatMap((lane, number) => paidWork(lane, rulesOf(number)));
   const last = { ...record, lanes: lanes.map(closeLane), ended: block.height };
-  return [{ id, ...endJob(cursor, id, last, end, work, rules), lanes: [], hidden: lanes }];
+  return [{ id, ...endJob(cursor, id, last, end, work, rules), ...endedLaneFields(lanes) }];
 }
 
 /** Removes ended jobs from the lists of open jobs, and schedules the removal of their records. */

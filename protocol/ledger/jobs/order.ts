@@ -28,6 +28,7 @@ import { type JobRecord, recordedTerms, rulesOfLane } from '../job-record.ts';
 import type { StateCursor } from '../state.ts';
 import { taskStore } from '../tasks/store.ts';
 import { keepLane } from './agenda.ts';
+import { laneEntry } from './lane-entry.ts';
 
 /**
  * Orders a job. From then on the job is guaranteed to end without further action. Returns null, or the
@@ -136,7 +137,7 @@ const orderInLane: OrderStatement = (cursor, record, signed, block, rules) => {
   const { statement } = signed;
   const { job, lane } = statement;
   const laneRules = rulesOfLane(job, record, rules.genesis.parameters, lane);
-  const before = cursor.hidden(job, lane)!;
+  const before = laneEntry(cursor, job, lane).existing();
   const at = { height: block.height, timeMs: block.runningMs };
   const change = orderStatement(before, laneRules, statement, messageHash(signed), at);
   if (!change.ok) return change.code;

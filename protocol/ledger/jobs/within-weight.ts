@@ -1,4 +1,5 @@
 /** Draws, advances and ends jobs within a block's weight limit, and voids jobs that hit a bug. */
+
 import { mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
 import type { LedgerRules } from '../chain.ts';
@@ -8,7 +9,9 @@ import type { LaneRef, StateCursor } from '../state.ts';
 import { backlogLimit, behind, catchUp, jobWeight, laneWeight, lookWeight } from '../weight.ts';
 import { duePage, tickMs } from './agenda.ts';
 import type { EndedJob } from './end.ts';
+import { endedLaneFields } from './end.ts';
 import { drawJobs, endJobs, type JobPace, retire } from './jobs.ts';
+import { laneEntry } from './lane-entry.ts';
 
 /** The weight of a stale deadline that an ended lane left in the agenda. */
 const staleWeight = 5;
@@ -60,7 +63,8 @@ export function drawJobsWithinWeight(
   const load = cursor.load!;
   for (const { plan } of ordered.map((id) => cursor.job(id)!))
     load.weight += plan ? jobWeight(plan) : 0;
-  for (const { job, lane } of further) load.weight += laneWeight(cursor.hidden(job, lane)!);
+  for (const { job, lane } of further)
+    load.weight += laneWeight(laneEntry(cursor, job, lane).existing());
 }
 
 export function endJobsWithinWeight(
@@ -80,10 +84,13 @@ export function endJobsWithinWeight(
 function voidJob(cursor: StateCursor, id: Uint8Array, ended: number): EndedJob {
   const before = cursor.job(id)!;
   const { submitter, escrow, plan } = before;
-  const hidden = Array.from({ length: plan?.lanes ?? 0 }, (_, lane) => cursor.hidden(id, lane)!);
-  for (const lane of hidden.keys()) cursor.setLane(id, lane, null);
+  const entries = Array.from({ length: plan?.lanes ?? 0 }, (_, lane) =>
+    laneEntry(cursor, id, lane),
+  );
+  const lanes = entries.flatMap((entry) => entry.get() ?? []);
+  for (const entry of entries) entry.set(null);
   cursor.setTokens(submitter, cursor.tokens(submitter) + escrow);
   const record = { ...before, state: 'voided', reason: jobFaultCode, escrow: 0n, ended } as const;
   cursor.setJob(id, record);
-  return { id, record, lanes: [], hidden, payments: [] };
+  return { id, record, ...endedLaneFields(lanes), payments: [] };
 }

@@ -19,6 +19,7 @@ import {
   emptyLegacyLane,
   type LegacyLane,
   type LegacySlot,
+  legacyLaneCodec,
   slotVotes,
 } from '../../lane/legacy/lane.ts';
 import { orderLegacyStatement } from '../../lane/legacy/order.ts';
@@ -43,7 +44,19 @@ import {
 import { permutation, planJob, waveDrawId } from '../jobs/draw.ts';
 import { type EndedJob, endJob, jobEnd, type LaneEnd } from '../jobs/end.ts';
 import type { OrderStatement } from '../jobs/order.ts';
-import type { StateCursor } from '../state.ts';
+import { type StateCursor, type StatePlace, stateKeys } from '../state.ts';
+
+export function legacyLaneEntry(
+  cursor: StateCursor,
+  job: Uint8Array,
+  lane: number,
+): StatePlace<LegacyLane> {
+  return cursor.place(legacyLaneCodec, stateKeys.lane(job, lane));
+}
+
+export function endedLegacyLanes(job: EndedJob): readonly LegacyLane[] {
+  return job.lanes;
+}
 
 /**
  * Draws wave 0 of every job of the parent block from the beacon of this one.
@@ -71,9 +84,7 @@ export function drawLegacyJobs(cursor: StateCursor, block: BlockContext, rules: 
         skippedViews: plan.skippedViews,
         order: cutLane(order, plan.perLane, cut),
       };
-      cursor.setLane(
-        id,
-        lane,
+      legacyLaneEntry(cursor, id, lane).set(
         drawLegacyWave(emptyLegacyLane, rulesOfLegacyLane(running, rules, lane), draw),
       );
     }
@@ -94,7 +105,7 @@ export function drawLegacyWaves(
     const record = cursor.job(id)!;
     if (record.plan === null) continue;
     for (let lane = 0; lane < record.plan.lanes; lane++) {
-      const state = cursor.lane(id, lane)!;
+      const state = legacyLaneEntry(cursor, id, lane).existing();
       if (!awaitsWave(state)) continue;
       const { closed, commitClose: height, commitCloseView: view } = currentWave(state);
       assert(closed === block.parent.height, 'a lane waits one block for its next wave');
@@ -115,7 +126,9 @@ export function drawLegacyWaves(
         }),
         order: permutation(block, wave, rules, record.plan.seats),
       };
-      cursor.setLane(id, lane, drawLegacyWave(state, rulesOfLegacyLane(record, rules, lane), draw));
+      legacyLaneEntry(cursor, id, lane).set(
+        drawLegacyWave(state, rulesOfLegacyLane(record, rules, lane), draw),
+      );
     }
   }
 }
@@ -124,10 +137,10 @@ export const orderInLegacyLane: OrderStatement = (cursor, record, signed, { heig
   const { statement } = signed;
   const { job, lane } = statement;
   const laneRules = rulesOfLegacyLane(record, rules, lane);
-  const before = cursor.lane(job, lane)!;
+  const before = legacyLaneEntry(cursor, job, lane).existing();
   const change = orderLegacyStatement(before, laneRules, statement, messageHash(signed), height);
   if (!change.ok) return change.code;
-  cursor.setLane(job, lane, change.lane);
+  legacyLaneEntry(cursor, job, lane).set(change.lane);
   return null;
 };
 
@@ -158,7 +171,7 @@ export function endLegacyJobs(
     if (record.plan === null) return true;
     const lanes: LegacyLane[] = [];
     for (let lane = 0; lane < record.plan.lanes; lane++) {
-      const before = cursor.lane(id, lane)!;
+      const before = legacyLaneEntry(cursor, id, lane).existing();
       const laneRules = rulesOfLegacyLane(record, rules, lane);
       const enough = laneRules.faulty + 1;
       const after = endLegacyBlock(before, laneRules, {
@@ -168,7 +181,7 @@ export function endLegacyJobs(
         beacon: block.beacon,
         leadersSince: (height) => leadersSince(cursor, block, height, enough),
       });
-      if (after !== before) cursor.setLane(id, lane, after);
+      if (after !== before) legacyLaneEntry(cursor, id, lane).set(after);
       lanes.push(after);
     }
     const { plan } = record;

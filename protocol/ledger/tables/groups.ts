@@ -1,6 +1,6 @@
 /** The job of a group: chooses its orders, and applies its result. */
 
-import { mark } from '../../assert.ts';
+import { mark, present } from '../../assert.ts';
 import { minBigInt, total } from '../../big-integers.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
@@ -26,6 +26,7 @@ import type { BlockContext } from '../context.ts';
 import { rulesOfLane } from '../job-record.ts';
 import { planOf } from '../jobs/draw.ts';
 import type { EndedJob } from '../jobs/end.ts';
+import { endedLanes } from '../jobs/end.ts';
 import { openJob } from '../jobs/order.ts';
 import type { GroupTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, turnLossExponent } from '../tasks/task.ts';
@@ -129,10 +130,11 @@ export function orderGroup(
 export function noteVoters(
   { cursor, rules }: TaskLedger,
   { table }: GroupTask,
-  { id, record, hidden }: EndedJob,
+  ended: EndedJob,
 ): void {
   mark('Z69');
-  const lane = hidden[0]!;
+  const { id, record } = ended;
+  const lane = present(endedLanes(ended)[0], 'the lane of a task');
   if (lane.accepted === null) return;
   const isVote = votesFor(
     lane,

@@ -10,6 +10,7 @@ import type { Executor } from '../../../node/base/interfaces.ts';
 import type { AnwansiNode, NodeOptions } from '../../../node/validator/runtime/node.ts';
 import { requestedPageCount } from '../../../node/validator/tables/shelf/requests.ts';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
@@ -134,7 +135,7 @@ test.runIf(isLong)(
     const calls = [0, 0, 0, 0];
     const isLate = (): boolean => {
       const cursor = new StateCursor(nodes[0]!.state().final.map);
-      return cursor.open().some((job) => (cursor.hidden(job, 0)?.waves.length ?? 0) >= 3);
+      return cursor.open().some((job) => (laneEntry(cursor, job, 0).get()?.waves.length ?? 0) >= 3);
     };
     const late = (options: NodeOptions): NodeOptions => {
       const render: Executor['render'] = async (...call) => {

@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { type JobRecord, recordCodec } from '../../../protocol/ledger/job-record.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { assuranceSentence } from '../../../protocol/receipt/job/assurance.ts';
@@ -116,7 +117,10 @@ describe('a quorum that draws later waves from another beacon', () => {
     world.block([{ kind: 'job', signed }]);
     world.block();
     const truth = world.record(id)!;
-    world.roles.set(new StateCursor(world.tip.map).hidden(id, 0)!.slots[0]!.seat, 'silent');
+    world.roles.set(
+      laneEntry(new StateCursor(world.tip.map), id, 0).existing().slots[0]!.seat,
+      'silent',
+    );
     const value = recordCodec.encode({ ...truth, beacon: beacon ?? truth.beacon! });
     const map = mapUpdate(world.tip.map, [{ key: stateKeys.job(id), value }]);
     world.chains.splice(-1, 1, { ...world.tip, map });

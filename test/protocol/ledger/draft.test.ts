@@ -1,6 +1,7 @@
 // Goal: whatever a pool offers, drafting never fails and produces a block that every node can apply.
 // Method: offer thousands of hostile items at every stage of a job, and offer all of its statements at
 // once.
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
@@ -13,6 +14,7 @@ import {
 } from '../../../protocol/job/statement.ts';
 import { type BlockItem, blockItemCodec, itemsRoot } from '../../../protocol/ledger/block.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { applyBlock, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { blockItemCountMax } from '../../../protocol/params.ts';
@@ -34,7 +36,7 @@ describe('drafting', () => {
     world.block();
     // The first two seats stay silent, so that a second wave responds and must open its work.
     const job = jobId([...world.jobs.values()][0]!.signed.job);
-    for (const { seat } of new StateCursor(world.tip.map).lane(job, 0)!.slots)
+    for (const { seat } of legacyLaneEntry(new StateCursor(world.tip.map), job, 0).existing().slots)
       world.roles.set(seat, 'silent');
     for (let height = 0; height < 60; height++) {
       const due = world.due();
@@ -48,7 +50,7 @@ describe('drafting', () => {
   const { world, chains, said, dueAt } = stages();
   const id = jobId([...world.jobs.values()][0]!.signed.job);
   const drawIds = chains.flatMap(({ map }) =>
-    (new StateCursor(map).lane(id, 0)?.waves ?? []).map(({ drawId }) => drawId),
+    (legacyLaneEntry(new StateCursor(map), id, 0).get()?.waves ?? []).map(({ drawId }) => drawId),
   );
   const digest = fc.constantFrom(hash('dev', 1), hash('dev', 2), hash('dev', 3));
   const subject = {
@@ -173,7 +175,7 @@ describe('drafting', () => {
       for (const bytes of early) {
         const drawn = blockItemCodec.decode(bytes) as Extract<BlockItem, { kind: 'statement' }>;
         const { statement: one } = drawn.signed;
-        const { waves } = new StateCursor(draft.chain.map).lane(id, 0)!;
+        const { waves } = legacyLaneEntry(new StateCursor(draft.chain.map), id, 0).existing();
         expect(one.kind).toBe('commit');
         expect(waves[one.wave]!.base).toBe(parent.header.height);
       }
@@ -202,7 +204,7 @@ describe('drafting', () => {
     const cursor = new StateCursor(full.tip.map);
     const offered = cursor.open().flatMap((job) =>
       Array.from({ length: cursor.job(job)!.plan!.lanes }, (_, lane) => lane).flatMap((lane) => {
-        const { slots, waves } = cursor.lane(job, lane)!;
+        const { slots, waves } = legacyLaneEntry(cursor, job, lane).existing();
         const { drawId } = waves[0]!;
         return slots.map(({ seat }) => {
           const subjectOf = { seat, job, lane, wave: 0, drawId };

@@ -14,6 +14,8 @@ import { motionCountMax, motionStore } from '../../../protocol/ledger/epochs/mot
 import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';
 import { tokensMax as tokens } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import {
   inboxCountMax,
   inboxPageCount,
@@ -258,8 +260,8 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   ),
   lane: [
     ...by(
-      (c) => c.hidden(id, 0),
-      (c, one) => c.setHidden(id, 0, one),
+      (c) => laneEntry(c, id, 0).get(),
+      (c, one) => laneEntry(c, id, 0).set(one),
       {
         ...lane,
         waves: times(wave + 1, { ...drawn, drawId: id, dueMs: timeMs, closed: height }),
@@ -270,8 +272,8 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
       },
     ),
     ...by(
-      (c) => c.lane(id, 0),
-      (c, one) => c.setLane(id, 0, one),
+      (c) => legacyLaneEntry(c, id, 0).get(),
+      (c, one) => legacyLaneEntry(c, id, 0).set(one),
       {
         ...lane,
         waves: times(wave + 1, {

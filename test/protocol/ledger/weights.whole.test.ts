@@ -2,10 +2,12 @@
 // its weight limit, whatever is pending. Under rules 3 the same floods get through.
 // Method: send floods to a bare ledger of real blocks, and check what is ordered, paid and left
 // waiting.
+
 import { expect, test } from 'vitest';
 import type { Action, Transaction } from '../../../protocol/account/transaction.ts';
 import { presentPrice, priceCount } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { itemsRoot } from '../../../protocol/ledger/block.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import {
   behind,
   transactionsWeightMax,
@@ -172,7 +174,7 @@ test('lanes that are due together are spread over several blocks, and all are ha
     const { cursor } = world.store;
     for (const id of cursor.open())
       for (let lane = 0; lane < 16; lane++)
-        expect(cursor.hidden(id, lane)!.waves.length).toBeGreaterThan(1);
+        expect(laneEntry(cursor, id, lane).existing().waves.length).toBeGreaterThan(1);
     return Math.max(...followed);
   };
   expect(mostOf(3)).toBe(960);

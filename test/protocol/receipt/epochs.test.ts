@@ -10,6 +10,7 @@ import type { Action } from '../../../protocol/account/transaction.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import type { Handover } from '../../../protocol/receipt/handover.ts';
@@ -124,7 +125,7 @@ test('a job that is redrawn after its epoch has ended keeps its original seat se
   world.roles.get = () => {
     const cursor = new StateCursor(world.tip.map);
     const [open] = cursor.open();
-    return cursor.hidden(open!, 0)!.waves.length > 1 ? 'honest' : 'silent';
+    return laneEntry(cursor, open!, 0).existing().waves.length > 1 ? 'honest' : 'silent';
   };
   const id = runJob(world);
   const record = world.ended.flat().find((one) => hex(one.id) === hex(id))!.record;

@@ -1,6 +1,7 @@
 // Goal: a drawn seat performs its duty once, repeats its statements until they are ordered, and resumes
 // after any restart without signing conflicting statements.
 // Method: run one replica in a harness that holds all keys, and complete worlds for later waves.
+
 import { describe, expect, test } from 'vitest';
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
@@ -13,6 +14,7 @@ import {
 } from '../../../protocol/job/statement.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { openDrawHeights } from '../../../protocol/replica/duty.ts';
 import type { Duty, Effect } from '../../../protocol/replica/effect.ts';
@@ -47,7 +49,7 @@ const scene = (() => {
   for (let seat = 0; seat < 7; seat++) {
     const ordered = next(genesis, seat, [{ kind: 'job', signed }]);
     const drawn = next(ordered.chain, seat);
-    const lane = new StateCursor(drawn.chain.map).lane(id, 0)!;
+    const lane = legacyLaneEntry(new StateCursor(drawn.chain.map), id, 0).existing();
     if (lane.slots.some((slot) => slot.seat === seat)) return { seat, ordered, drawn, lane };
   }
   throw new Error('no seat is drawn in its own scene');
@@ -134,7 +136,8 @@ describe('a duty', () => {
     one.settle(drawn);
     let chain = drawn.chain;
     const effects: Effect[] = [];
-    const closed = () => new StateCursor(chain.map).lane(id, 0)?.waves[0]?.commitClose ?? null;
+    const closed = () =>
+      legacyLaneEntry(new StateCursor(chain.map), id, 0).get()?.waves[0]?.commitClose ?? null;
     for (let i = 0; i < 6 && closed() === null; i++) {
       const made = next(chain, seat, i === 0 ? otherCommits : [], 4_000);
       one.tick(4_000);

@@ -1,11 +1,13 @@
 // Goal: a seat that misses deadlines runs each lane once, and the lanes of one job one after another.
 // Method: one replica of four, whose job has two lanes. No statement is ordered unless a test says so, so
 // wave 1 draws the seat for the other lane, and every later wave draws it again for both.
+
 import { expect, test } from 'vitest';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import { statementMessage } from '../../../protocol/job/statement.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { Duty, Effect } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
@@ -40,7 +42,7 @@ function drawnSeat() {
   addBlock([{ kind: 'job', signed }]);
   addBlock();
   const own = executed()[0]!;
-  const ownLane = () => new StateCursor(chain.map).hidden(job, own.lane)!;
+  const ownLane = () => laneEntry(new StateCursor(chain.map), job, own.lane).existing();
   const runUntil = (isReached: () => boolean): void => {
     for (let count = 0; !isReached(); count++) {
       expect(count).toBeLessThan(30);

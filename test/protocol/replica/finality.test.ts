@@ -13,6 +13,7 @@ import {
   statementMessage,
 } from '../../../protocol/job/statement.ts';
 import { devParameters } from '../../../protocol/ledger/genesis.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { Effect } from '../../../protocol/replica/effect.ts';
 import { pooledStatementsOfSeatMax } from '../../../protocol/replica/mempool.ts';
@@ -202,7 +203,7 @@ describe('the pool', () => {
     one.settle(first);
     one.settle(drawn);
     const id = jobId(signed.job);
-    const lane = new StateCursor(drawn.chain.map).lane(id, 0)!;
+    const lane = legacyLaneEntry(new StateCursor(drawn.chain.map), id, 0).existing();
     const { seat } = lane.slots[0]!;
     const at = { job: id, lane: 0, wave: 0, drawId: lane.waves[0]!.drawId, seat };
     const digest = hash('dev', 'digest');
@@ -228,7 +229,7 @@ describe('the pool', () => {
     const first = block(genesis, 1, { items: [{ kind: 'job', signed }] });
     const drawn = block(first.chain, 2);
     const id = jobId(signed.job);
-    const lane = new StateCursor(drawn.chain.map).lane(id, 0)!;
+    const lane = legacyLaneEntry(new StateCursor(drawn.chain.map), id, 0).existing();
     const sign = (statement: SignedStatement['statement']): SignedStatement => {
       const message = statementMessage(statement, network.rules.network);
       return { statement, signature: network.keys(statement.seat).sign(message) };

@@ -1,7 +1,9 @@
 /** Simulates liars with a third of the seats, who withhold their commits until a beacon favors them. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';
 import { jobId } from '../../../protocol/job/job.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { draftBlock } from '../../../protocol/ledger/transition.ts';
 import { faultyMax } from '../../../protocol/params.ts';
@@ -167,7 +169,7 @@ export function playLateDraws(play: LateDraws): {
   const id = jobId(signed.job);
   world.block([{ kind: 'job', signed }], { stepMs });
   world.block([], { stepMs });
-  const laneOf = (lane: number) => new StateCursor(world.tip.map).hidden(id, lane);
+  const laneOf = (lane: number) => laneEntry(new StateCursor(world.tip.map), id, lane).get();
   const badOf = (lane: number) => laneOf(lane)!.slots.filter(({ seat }) => seat < liars).length;
   const lanes = Array.from({ length: plan.lanesMax }, (_, lane) => lane);
   const target = lanes.sort((a, b) => badOf(b) - badOf(a))[0]!;

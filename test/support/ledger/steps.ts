@@ -10,6 +10,7 @@ import { legacyLaneCodec } from '../../../protocol/lane/legacy/lane.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
 import type { BlockContext } from '../../../protocol/ledger/context.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type BlockSeal, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
@@ -101,7 +102,7 @@ function lanesOf({ map }: ChainState): string {
     .open()
     .flatMap((id) =>
       Array.from({ length: cursor.job(id)!.plan?.lanes ?? 0 }, (_, lane) =>
-        hex(sha256(legacyLaneCodec.encode(cursor.lane(id, lane)!))),
+        hex(sha256(legacyLaneCodec.encode(legacyLaneEntry(cursor, id, lane).existing()))),
       ),
     );
   return lanes.join();

@@ -46,7 +46,8 @@ import type { LedgerEvent } from '../../../protocol/ledger/events.ts';
 import { devParameters, type Genesis, type Seat } from '../../../protocol/ledger/genesis.ts';
 import { hidesClaims, type JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
-import { rulesOfLegacyLane } from '../../../protocol/ledger/legacy/jobs.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry, rulesOfLegacyLane } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { applyBlock, type BlockSeal, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -255,7 +256,7 @@ export class LedgerWorld {
       const lanes = record.plan?.lanes ?? 0;
       return Array.from({ length: lanes }, (_, lane) => lane).flatMap((lane) => {
         if (hidesClaims(record)) return this.#dueHidden(id, record, lane);
-        const state = cursor.lane(id, lane)!;
+        const state = legacyLaneEntry(cursor, id, lane).existing();
         if (state.outcome !== 'open') return [];
         return state.slots.flatMap((slot) => {
           const role = this.roles.get(slot.seat) ?? 'honest';
@@ -268,7 +269,7 @@ export class LedgerWorld {
 
   /** The statements that the seats of a hidden lane would send, in the order that a leader chooses. */
   #dueHidden(id: Uint8Array, record: JobRecord, lane: number): readonly SignedStatement[] {
-    const state = new StateCursor(this.tip.map).hidden(id, lane)!;
+    const state = laneEntry(new StateCursor(this.tip.map), id, lane).existing();
     const statements = state.slots.flatMap((slot) => {
       const role = this.roles.get(slot.seat) ?? 'honest';
       return this.#sayHidden(role, id, record, lane, state, slot);

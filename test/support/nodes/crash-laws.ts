@@ -10,6 +10,7 @@ import { type Vote, voteCodec, votesOf } from '../../../protocol/consensus/messa
 import { type SignedStatement, signedStatementCodec } from '../../../protocol/job/statement.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
 import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { boot } from '../../../protocol/replica/boot.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
@@ -139,7 +140,7 @@ function checkGoesOn({ seat, words }: Moment, state: ReplicaState, broken: Set<s
     const record = cursor.job(one.statement.job);
     if (record !== null && record.ended === null && one.statement.seat === seat) {
       // A closed lane needs no more statements, so its duty and its statements are dropped.
-      const lane = cursor.lane(one.statement.job, one.statement.lane);
+      const lane = legacyLaneEntry(cursor, one.statement.job, one.statement.lane).get();
       if (lane?.outcome === 'open' && !again.has(statementName(one)))
         broken.add('statements said again');
     }

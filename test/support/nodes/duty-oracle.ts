@@ -14,6 +14,7 @@ import { sameClaim } from '../../../protocol/lane/common.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
+import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
 import type { LedgerWorld } from '../ledger/world.ts';
@@ -112,7 +113,7 @@ function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[]
   for (const id of jobsOf(run)) {
     const { plan, lanes, ended } = cursor.job(id)!;
     for (let lane = 0; lane < (plan?.lanes ?? 0); lane++) {
-      const open = ended === null ? cursor.lane(id, lane)! : null;
+      const open = ended === null ? legacyLaneEntry(cursor, id, lane).existing() : null;
       const waves = open === null ? lanes[lane]!.waves : open.waves;
       for (const wave of waves.keys()) {
         const slots =
@@ -158,7 +159,7 @@ function stateFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[
     const own = statements.get(`${job}/${lane}/${wave}/${seat}`) ?? [];
     const id = unhex(job)!;
     const record = cursor.job(id)!;
-    const open = cursor.lane(id, lane);
+    const open = legacyLaneEntry(cursor, id, lane).get();
     const closed = record.lanes[lane];
     const claim = closed?.claim ?? (open?.accepted == null ? null : open.claims[open.accepted]!);
     const over = record.ended !== null || open!.outcome !== 'open';

@@ -3,6 +3,7 @@
 import { utf8 } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { type Job, jobId } from '../../../protocol/job/job.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
@@ -84,7 +85,7 @@ export function redrawnScene({
   const id = jobId(signed.job);
   world.block([{ kind: 'job', signed }]);
   world.block();
-  const { slots } = new StateCursor(world.tip.map).hidden(id, 0)!;
+  const { slots } = laneEntry(new StateCursor(world.tip.map), id, 0).existing();
   for (const { seat } of silent === 'all' ? slots : slots.slice(0, silent))
     world.roles.set(seat, 'silent');
   for (let height = 0; height < 400 && world.record(id)!.ended === null; height++)

@@ -26,7 +26,8 @@ import {
 } from '../../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import { paidSlots } from '../../../../protocol/ledger/jobs/jobs.ts';
-import { paidLegacySlots } from '../../../../protocol/ledger/legacy/jobs.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry, paidLegacySlots } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { digestBytes } from '../../../../protocol/params.ts';
 import type { DutyView } from '../../../api-schema/duty-view.ts';
@@ -94,13 +95,13 @@ export function dutyChanges(
       const at = { id, record, number, paid: null };
       // An unchanged lane is the same object and can be skipped.
       if (hidesClaims(record)) {
-        const known = old.hidden(id, number);
-        const lane = now.hidden(id, number)!;
+        const known = laneEntry(old, id, number).get();
+        const lane = laneEntry(now, id, number).existing();
         const rowsAt = (one: LaneState) => dutyRows({ ...at, lane: one }, parameters, seat);
         if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
       } else {
-        const known = old.lane(id, number);
-        const lane = now.lane(id, number)!;
+        const known = legacyLaneEntry(old, id, number).get();
+        const lane = legacyLaneEntry(now, id, number).existing();
         const rowsAt = (one: LegacyLane) => legacyDutyRows({ ...at, lane: one }, rules, seat);
         if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
       }

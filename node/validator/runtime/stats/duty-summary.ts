@@ -1,4 +1,5 @@
 /** Summarizes the latest draws, and computes how likely it was that a seat was not drawn. */
+
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import type { ChainState } from '../../../../protocol/ledger/chain.ts';
 import {
@@ -6,6 +7,8 @@ import {
   type JobPlan,
   type JobRecord,
 } from '../../../../protocol/ledger/job-record.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
+import { legacyLaneEntry } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { formatRatio, type Ratio, ratio } from '../../../../protocol/ratio.ts';
 import { type DutySummaryView, type DutyView, dutyStates } from '../../../api-schema/duty-view.ts';
@@ -100,7 +103,9 @@ function slotCount(cursor: StateCursor, id: Uint8Array, record: JobRecord): numb
     return lanes.flatMap(({ waves }) => waves).reduce((sum, { seats }) => sum + seats, 0);
   let count = 0;
   for (let lane = 0; lane < plan!.lanes; lane++) {
-    const { slots } = isHidden ? cursor.hidden(id, lane)! : cursor.lane(id, lane)!;
+    const { slots } = isHidden
+      ? laneEntry(cursor, id, lane).existing()
+      : legacyLaneEntry(cursor, id, lane).existing();
     count += slots.length;
   }
   return count;

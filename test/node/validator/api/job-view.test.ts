@@ -10,6 +10,7 @@ import { awaitedText, jobView } from '../../../../node/validator/api/job-view.ts
 import { hex } from '../../../../protocol/bytes.ts';
 import { jobId, type SignedJob } from '../../../../protocol/job/job.ts';
 import type { Statement } from '../../../../protocol/job/statement.ts';
+import { legacyLaneEntry } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { describeJob } from '../../../../protocol/replica/job-progress.ts';
 import { rounds } from '../../../support/effort.ts';
@@ -65,7 +66,9 @@ function viewFaults(run: ChainRun, height: number, id: Uint8Array, view: JobView
   const said = saidIn({ blocks: run.blocks.slice(0, height) });
   const all = new Set<number>();
   for (const { lane, phase, awaited, wave, until } of view.provisional?.lanes ?? []) {
-    const drawn = cursor.lane(id, lane)!.slots.filter((slot) => slot.wave === wave);
+    const drawn = legacyLaneEntry(cursor, id, lane)
+      .existing()
+      .slots.filter((slot) => slot.wave === wave);
     const due = drawn.filter(({ seat }) =>
       isDue(phase, wave, said.get(`${hex(id)}/${lane}/${wave}/${seat}`) ?? []),
     );

@@ -26,6 +26,7 @@ import {
   genesisCodec,
 } from '../../../../protocol/ledger/genesis.ts';
 import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';
 import { faultyMax } from '../../../../protocol/params.ts';
 import { earlyVotes } from '../../../../protocol/receipt/early-votes.ts';
@@ -236,7 +237,7 @@ describe('a seat that abstains, overhears the claim, and commits to it in its ow
     const job = jobId(signed.job);
     world.block([{ kind: 'job', signed }]);
     world.block();
-    const laneNow = () => stateOf(world).hidden(job, 0)!;
+    const laneNow = () => laneEntry(stateOf(world), job, 0).existing();
     const { seat } = laneNow().slots.at(-1)!;
     world.roles.set(seat, 'silent');
     world.block(statements(world.due()));
@@ -293,7 +294,7 @@ describe('a seat that abstains, overhears the claim, and commits to it in its ow
     const ordered = lab.block(lab.genesis, 1, { items: [{ kind: 'job', signed }] });
     const draw = lab.block(ordered.chain, 2);
     const job = jobId(signed.job);
-    const { slots, waves } = new StateCursor(draw.chain.map).hidden(job, 0)!;
+    const { slots, waves } = laneEntry(new StateCursor(draw.chain.map), job, 0).existing();
     const sign = (statement: Statement): SignedStatement => {
       const message = statementMessage(statement, lab.network.rules.network);
       return { statement, signature: lab.network.keys(statement.seat).sign(message) };

@@ -1,10 +1,12 @@
 // Goal: the agenda lists a lane exactly when it needs a check (L45), and its pages lose no lane (F25).
 // The agenda is part of the state, so even a needless entry changes the state root.
 // Method: read the agenda of a ledger with one open lane, and fill one tick beyond its page size.
+
 import { expect, test } from 'vitest';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
 import { duePage, lookAt, nextLookMs, tickMs } from '../../../../protocol/ledger/jobs/agenda.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { hiddenWorld, smallProgram } from '../../../support/ledger/world.ts';
 
@@ -21,7 +23,7 @@ function drawn() {
 test('a waiting lane is checked again in the next tick only from its deadline on', () => {
   const rechecks = (earlyMs: number): number => {
     const { world, ref, cursor } = drawn();
-    const timeMs = cursor.hidden(ref.job, 0)!.waves[0]!.dueMs - earlyMs;
+    const timeMs = laneEntry(cursor, ref.job, 0).existing().waves[0]!.dueMs - earlyMs;
     world.block();
     // One seat is silent, and too few leaders have had a block to leave that seat out.
     const [, ...commits] = world.due().filter(({ statement }) => statement.kind === 'commit');

@@ -1,6 +1,7 @@
 // Goal: in version 2 networks, a full ledger is cheap to run and expensive to fill, no lane is
 // forgotten, and ended jobs free their space.
 // Method: whole ledgers, block by block, with seats of every kind (test/support/ledger/world.ts).
+
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../../protocol/bytes.ts';
 import { type Job, jobId } from '../../../../protocol/job/job.ts';
@@ -14,6 +15,7 @@ import { itemsRoot } from '../../../../protocol/ledger/block.ts';
 import type { Header } from '../../../../protocol/ledger/header.ts';
 import { type JobState, rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
 import { recordStayBlocks } from '../../../../protocol/ledger/jobs/jobs.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../../protocol/ledger/transition.ts';
 import { openJobCountMax, spareCountMax } from '../../../../protocol/params.ts';
@@ -67,7 +69,7 @@ function forgotten({ tip, rules }: LedgerWorld): readonly string[] {
   return cursor.open().flatMap((id) => {
     const record = cursor.job(id)!;
     return Array.from({ length: record.plan?.lanes ?? 0 }, (_, lane) => lane).flatMap((lane) => {
-      const state = cursor.hidden(id, lane)!;
+      const state = laneEntry(cursor, id, lane).existing();
       const end = endBlock(state, rulesOfLane(id, record, rules.genesis.parameters, lane), {
         height,
         timeMs,
@@ -191,7 +193,7 @@ test.each<[JobState, string, readonly SeatRole[], Partial<WorldProgram>]>([
   }
   world.block();
   expect(world.record(id!)).toEqual(record);
-  expect(new StateCursor(world.tip.map).hidden(id!, 0)).toBeNull();
+  expect(laneEntry(new StateCursor(world.tip.map), id!, 0).get()).toBeNull();
 });
 
 test('an ended record is removed from the state after its retention period, not before', () => {
@@ -218,7 +220,7 @@ test('a block that both draws more seats for a job and ends it starts no duties'
   const id = jobId(late.signed.job);
   const ofLate = () => world.due().filter(({ statement }) => hex(statement.job) === hex(id));
   // All seats commit, and one sends its name so late that another draw is due.
-  const [missing] = new StateCursor(world.tip.map).hidden(id, 0)!.slots;
+  const [missing] = laneEntry(new StateCursor(world.tip.map), id, 0).existing().slots;
   const tell = (said: readonly SignedStatement[]) =>
     world.block(said.map((signed) => ({ kind: 'statement', signed })));
   tell(ofLate().filter(({ statement }) => statement.kind === 'commit'));
@@ -280,7 +282,7 @@ test('a lane gets its next wave even if another job ends in the block that reque
   abstainAll(world, ({ job }) => (hex(job) === hex(rejected!) ? 'inadmissible' : 'timeout'));
   expect(world.record(rejected!)!.reason).toBe('PROGRAM_INADMISSIBLE');
   world.block();
-  expect(new StateCursor(world.tip.map).hidden(slow!, 0)!.waves).toHaveLength(2);
+  expect(laneEntry(new StateCursor(world.tip.map), slow!, 0).existing().waves).toHaveLength(2);
 });
 
 test.each([
@@ -297,7 +299,11 @@ test.each([
     world.block([], { skip, stepMs: 250 });
     abstainAll(world, () => 'timeout', skip);
     world.block([], { skip });
-    const { waves } = new StateCursor(world.tip.map).hidden(jobId(item.signed.job), 0)!;
+    const { waves } = laneEntry(
+      new StateCursor(world.tip.map),
+      jobId(item.signed.job),
+      0,
+    ).existing();
     expect(waves.map(({ skippedViews }) => skippedViews)).toEqual([0, counted]);
   },
 );

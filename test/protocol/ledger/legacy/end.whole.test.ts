@@ -24,7 +24,7 @@ import {
   type JobState,
   recordCodec,
 } from '../../../../protocol/ledger/job-record.ts';
-import { endLegacyJobs } from '../../../../protocol/ledger/legacy/jobs.ts';
+import { endLegacyJobs, legacyLaneEntry } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { listRoot } from '../../../../protocol/merkle/list.ts';
 import { mapEntries } from '../../../../protocol/merkle/map.ts';
@@ -110,7 +110,8 @@ describe('the end of a job', () => {
     const cursor = new StateCursor(world.tip.map);
     const id = jobId(signed.job);
     const { lanes } = cursor.job(id)!.plan!;
-    for (let at = 0; at < lanes; at++) cursor.setLane(id, at, change(cursor.lane(id, at)!, at));
+    for (let at = 0; at < lanes; at++)
+      legacyLaneEntry(cursor, id, at).set(change(legacyLaneEntry(cursor, id, at).existing(), at));
     endLegacyJobs(cursor, nextBlock(world), world.rules);
     return cursor.job(id)!;
   }
@@ -192,7 +193,7 @@ describe('the end of a job', () => {
       world.block(world.due().map((one) => ({ kind: 'statement', signed: one })));
     }
     function laneAt(): LegacyLane | null {
-      return new StateCursor(world.tip.map).lane(id, 0);
+      return legacyLaneEntry(new StateCursor(world.tip.map), id, 0).get();
     }
     const [closed] = world.record(id)!.lanes;
     const opens = world.bodies.at(-1)!;

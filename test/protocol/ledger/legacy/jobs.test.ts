@@ -11,8 +11,9 @@ import { hash } from '../../../../protocol/crypto/hash.ts';
 import { type Job, jobId, type SignedJob } from '../../../../protocol/job/job.ts';
 import type { LegacyLane } from '../../../../protocol/lane/legacy/lane.ts';
 import { type BlockContext, leadersSince } from '../../../../protocol/ledger/context.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { orderJob, orderSeatStatement } from '../../../../protocol/ledger/jobs/order.ts';
-import { orderInLegacyLane } from '../../../../protocol/ledger/legacy/jobs.ts';
+import { legacyLaneEntry, orderInLegacyLane } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { cutLane, drawId, drawSeats, laneCut } from '../../../../protocol/sampling/draw.ts';
 import { drawPlan } from '../../../../protocol/sampling/plan.ts';
@@ -174,7 +175,7 @@ describe('the draw', () => {
     const next = world.tip;
     const cursor = new StateCursor(next.map);
     const laneOf = (id: Uint8Array, lane: number) =>
-      one.rules === 1 ? cursor.lane(id, lane) : cursor.hidden(id, lane);
+      one.rules === 1 ? legacyLaneEntry(cursor, id, lane).get() : laneEntry(cursor, id, lane).get();
     const skippedViews = next.header.view - parent.view - 2;
     expect(skippedViews).toBe(3);
     const network = world.rules.network;
@@ -231,7 +232,8 @@ describe('the draw', () => {
     for (let seat = 0; seat < 4; seat++) world.roles.set(seat, 'silent');
     const signed = world.job(smallProgram, { subtasks: 1 });
     world.block([{ kind: 'job', signed }]);
-    const lane = (): LegacyLane => new StateCursor(world.tip.map).lane(jobId(signed.job), 0)!;
+    const lane = (): LegacyLane =>
+      legacyLaneEntry(new StateCursor(world.tip.map), jobId(signed.job), 0).existing();
     world.block([], { skip: 7 });
     while (lane().waves[0]!.commitClose === null) world.block();
     world.block([], { skip: 4 });
@@ -246,7 +248,8 @@ describe('the draw', () => {
     const signed = world.job(smallProgram, { subtasks: 1 });
     const id = jobId(signed.job);
     world.block([{ kind: 'job', signed }]);
-    const lane = (): LegacyLane => new StateCursor(world.tip.map).lane(id, 0)!;
+    const lane = (): LegacyLane =>
+      legacyLaneEntry(new StateCursor(world.tip.map), id, 0).existing();
     world.block();
     while (lane().waves[0]!.closed === null) world.block();
     const closing = world.tip;

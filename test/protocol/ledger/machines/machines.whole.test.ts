@@ -1,9 +1,11 @@
 // Goal: each rule of spec/protocol/machine.md holds. A misbehaving machine harms nobody and can be
 // repaired.
 // Method: run scenarios on a bare ledger of real blocks, and count all tokens in each.
+
 import { expect, test } from 'vitest';
 import { signedTransactionCodec } from '../../../../protocol/account/transaction.ts';
 import { signedStatementCodec } from '../../../../protocol/job/statement.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { turnLossExponent } from '../../../../protocol/ledger/tasks/task.ts';
 import { madeBy, narrowed, publicCapability } from '../../../../protocol/machine/capability.ts';
 import { type Capability, emptyUpdate, jsonValue } from '../../../../protocol/machine/value.ts';
@@ -251,7 +253,7 @@ test('two accepted results suspend a machine, and neither is applied', () => {
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
   world.step(world.sending(0, message));
   const turn = world.store.machine(owner.to).get()!.turn!;
-  const drawn = () => world.store.cursor.hidden(turn, 0)?.slots.length ?? 0;
+  const drawn = () => laneEntry(world.store.cursor, turn, 0).get()?.slots.length ?? 0;
   for (let blocks = 0; blocks < 40 && drawn() < 4; blocks++) world.step();
   // One liar more than K, in one round with the honest seats.
   world.roles.clear();

@@ -1,8 +1,10 @@
 // Goal: under rules 4, turns share a lane and stay independent of each other. An inbox has room for
 // every sender, a machine can be deleted, and a failure identifies who is responsible.
 // Method: run scenarios on a bare ledger of real blocks, and count all tokens in each.
+
 import { expect, test } from 'vitest';
 import { hex } from '../../../../protocol/bytes.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { waitingAt } from '../../../../protocol/ledger/machines/inbox.ts';
 import { turnsOf } from '../../../../protocol/ledger/machines/turns.ts';
 import type { SharedTask } from '../../../../protocol/ledger/tasks/store.ts';
@@ -148,7 +150,7 @@ test('a contradiction suspends all machines of the lane', () => {
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
   const { sent } = sendAll(world, machines);
   const [id] = world.store.cursor.ordered();
-  const drawn = () => world.store.cursor.hidden(id!, 0)?.slots.length ?? 0;
+  const drawn = () => laneEntry(world.store.cursor, id!, 0).get()?.slots.length ?? 0;
   for (let blocks = 0; blocks < 40 && drawn() < 4; blocks++) world.step();
   world.roles.clear();
   world.roles.set(0, 'lie').set(1, 'lie');

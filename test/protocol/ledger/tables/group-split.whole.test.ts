@@ -1,12 +1,14 @@
 // Goal: from rules 6, an order that fails its group ends alone, and costs the other writers a bounded
 // number of jobs.
 // Method: a ledger whose scripted seats abstain if their computation asks for a lost page.
+
 import { afterEach, describe, expect, test } from 'vitest';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import type { SignedStatement } from '../../../../protocol/job/statement.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { type Genesis, quickParameters } from '../../../../protocol/ledger/genesis.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
@@ -81,7 +83,7 @@ class LossyWorld extends TableWorld {
     if (excuse === null) return [];
     const cursor = new StateCursor(this.tip.map);
     const job = cursor.open()[0]!;
-    const { slots, waves } = cursor.hidden(job, 0)!;
+    const { slots, waves } = laneEntry(cursor, job, 0).existing();
     return slots
       .filter(({ seat, abstained }) => abstained === null && this.roles.get(seat) !== 'silent')
       .map(({ seat, wave }) => {

@@ -11,7 +11,7 @@ import {
 import { hex } from '../../../../../protocol/bytes.ts';
 import { type ChainState, genesisChain } from '../../../../../protocol/ledger/chain.ts';
 import type { EndedJob } from '../../../../../protocol/ledger/jobs/end.ts';
-import { paidLegacySlots } from '../../../../../protocol/ledger/legacy/jobs.ts';
+import { legacyLaneEntry, paidLegacySlots } from '../../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../../../protocol/ledger/transition.ts';
 import { runCase } from '../../../../simulation/campaign.ts';
@@ -282,7 +282,7 @@ describe('rows', () => {
       const cursor = new StateCursor(chains[place]!.map);
       for (const id of cursor.open())
         for (let lane = 0; lane < (cursor.job(id)?.plan?.lanes ?? 0); lane++)
-          open += cursor.lane(id, lane)!.slots.length;
+          open += legacyLaneEntry(cursor, id, lane).existing().slots.length;
       for (let seat = 0; seat < seats; seat++) changed += dutyChanges(one, rules, seat).length;
     }
     expect(changed).toBeLessThan(open);
