@@ -330,7 +330,7 @@ function followFinal(
   const final = effect.chain;
   const { ledger } = driver.state().rules;
   parts.transactions.follow(effect.blocks, final, effect.charges);
-  keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])]);
+  keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])], performance.now());
   announcePending(parts, driver, final);
   parts.options.onFinal?.(final);
   parts.openJobs = openJobs(final);

@@ -13,7 +13,6 @@ import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
-import type { SecondEnd } from '../../../protocol/receipt/state/expiry-proof.ts';
 import type { Duty, Notice } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
@@ -33,6 +32,7 @@ import { type BatchGate, createBatchGate } from '../tables/batch-gate.ts';
 import { openTables, type TableKeeping } from '../tables/tables.ts';
 import type { TrieLimits } from '../tables/trie/tries.ts';
 import { type DamageWatch, watchDamage } from './damage.ts';
+import type { KeptSecondEnd } from './expiry.ts';
 import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
 import { createJobData, type JobData, type SweepHost, withRecordedUses } from './job-data.ts';
 import type { LaneParts } from './lanes/execute.ts';
@@ -158,7 +158,7 @@ export type Parts = {
   readonly pending: Map<string, SignedJob>;
   readonly transactions: TransactionTracker;
   /** Recent final states for expiry proofs, oldest first. */
-  readonly secondEnds: SecondEnd[];
+  readonly secondEnds: KeptSecondEnd[];
   readonly machines: MachineIndex;
   readonly dissent: DissentCounter;
   readonly adminLog: AdminLog;

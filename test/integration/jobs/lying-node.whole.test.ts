@@ -12,7 +12,7 @@ import { submitRenewing } from '../../../node/client/jobs/follow.ts';
 import { remoteGateway } from '../../../node/client/jobs/gateway.ts';
 import type { PreparedJob } from '../../../node/client/jobs/prepare.ts';
 import { localNode } from '../../../node/embedded/local-node.ts';
-import { secondEndCountMax } from '../../../node/validator/runtime/expiry.ts';
+import { secondEndCountMin } from '../../../node/validator/runtime/expiry.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import {
   devAccount,
@@ -103,7 +103,7 @@ test('reads have the time of their block and a warning, and tables obey the pric
 
 test('a node says why it has no proof, and drops old states', async () => {
   const ask = (latestMs: number) => node.expiryProof!({ account: nonce, nonce: 1n, latestMs });
-  await until(async () => (await node.status()).final.height > secondEndCountMax + 2);
+  await until(async () => (await node.status()).final.height > secondEndCountMin + 2);
   const isReached = (error: ApiError) => error.code === 'API_EXPIRY_NOT_KEPT';
   await until(() => ask(timeMs).then(() => false, isReached));
   await expect(ask(Date.now())).rejects.toMatchObject({ code: 'API_EXPIRY_NOT_REACHED' });
