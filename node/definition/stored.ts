@@ -168,11 +168,14 @@ export function storedValues(
       if (before.length === 0) return false;
       known ??= run(sorted(stored));
       const after = known.issues === undefined ? textsAt(known.value, path) : [];
-      const isPassedOn = before.includes(sortedText(input)) && !after.includes(sortedText(input));
+      // The items of a union or a tuple have different schemas, so one may keep a value that another loses.
+      const inputText = sortedText(input);
+      const countIn = (texts: string[]): number => texts.filter((one) => one === inputText).length;
+      const isPassedOn = countIn(after) < countIn(before);
       if (isPassedOn) return isDropped || refuseAt(path);
       // Neither a changed unknown field can be kept, nor those in an array that the schema has shortened.
       const losesFields = isDropped
-        ? after.length === 0
+        ? after.length < before.length
         : Array.isArray(input) && `${before}` !== `${after}`;
       return losesFields && refuseAt(path);
     };

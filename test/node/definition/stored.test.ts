@@ -93,6 +93,29 @@ test('an unknown field stays beside a new default, and beside an input that is n
   });
 });
 
+const Payments = v.array(
+  v.variant('kind', [
+    v.object({ kind: v.literal('cash'), payer: v.pipe(v.string(), v.trim()) }),
+    v.object({ kind: v.literal('card'), payer: v.string(), currency: v.string() }),
+  ]),
+);
+const card = { kind: 'card', payer: ' ama', currency: 'EUR' };
+
+test('an item keeps an unknown field whose value another item has in a known field', async () => {
+  const stored = [{ kind: 'cash', payer: 'jonas', currency: 'EUR' }, card];
+  const table = await tableWith(Payments, stored, (items) => items.toReversed());
+  expect(await table.update()).toEqual(stored.toReversed());
+});
+
+test.each<[string, object, object]>([
+  ['trim a value that another item keeps', { payer: ' ama' }, {}],
+  ['drop a changed field that another item knows', { currency: 'GHS' }, { currency: 'USD' }],
+])('an update is refused if the schema would %s', async (_, fields, changed) => {
+  const stored = [{ kind: 'cash', payer: 'jonas', ...fields }, card];
+  const table = await tableWith(Payments, stored, ([cash]) => [{ ...cash, ...changed }, card]);
+  await expect(table.update()).rejects.toThrow('would change the stored value of rows:a.0');
+});
+
 const Tree: Untyped = z.object({
   name: z.string(),
   get children() {
