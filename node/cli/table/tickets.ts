@@ -5,11 +5,13 @@
  * holds NAME.lock, which tells its ticket from one that was abandoned.
  *
  * Equal transactions of `table call` may run together, so each has a ticket call-NAME-RANDOM.json of its own.
- * Its first command also holds NAME.first, which tells that command from a retry.
+ * Its first command also holds NAME.first, which tells that command from a retry. Other commands test that lock
+ * by taking it, so they hold NAME.probe meanwhile, or they would mistake each other for the first command.
  */
 import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { poll } from '../../base/async.ts';
 import { type FileLock, tryLockFile } from '../../base/file-lock.ts';
 import { flushFolder, makeFolder } from '../../base/folders.ts';
 import { operatorPaths } from '../../base/paths.ts';
@@ -75,6 +77,8 @@ const ignoring =
     if (!codes.includes(systemCode(error))) throw error;
   };
 const unwritableCodes = ['ENOENT', 'ENOTDIR', 'EEXIST', 'EACCES', 'EPERM', 'EROFS', 'ENOSPC'];
+/** Another command holds NAME.probe for a few milliseconds, unless its process is suspended. */
+const probeWait = { intervalMs: 10, timeoutMs: 5_000 };
 
 /** @param warn - Called if a write goes on without a ticket. An id still protects it for five minutes. */
 export async function ticketFolder(
@@ -108,6 +112,12 @@ export async function ticketFolder(
     const trial = await tryLockTicket(pathOf(name, extension));
     await trial?.release();
     return trial === null;
+  };
+  /** If that cannot be found out, the answer is no, with which no further call is sent. */
+  const isFirstRunning = async (name: string): Promise<boolean> => {
+    const tryProbe = async () => (await tryLockTicket(pathOf(name, 'probe'))) ?? undefined;
+    const probe = await poll(tryProbe, probeWait);
+    return probe !== undefined && isRunningElsewhere(name, 'first').finally(probe.release);
   };
   /** An id or a call also works from a read-only container, but a call must not leave an outdated ticket. */
   const ifWritable = (name: string, work: () => Promise<void>): Promise<void> =>
@@ -145,9 +155,9 @@ export async function ticketFolder(
     let isRetryRunning = false;
     for (const name of await namesOfBatch(`call-${call}`)) {
       lock = await tryLockTicket(pathOf(name, 'lock'));
-      const isFirstRunning = lock === null && (await isRunningElsewhere(name, 'first'));
+      const isOfOtherCall = lock === null && (await isFirstRunning(name));
       // Its command may have finished since the folder was listed.
-      const isOpen = !isFirstRunning && (await read(name)) !== undefined;
+      const isOpen = !isOfOtherCall && (await read(name)) !== undefined;
       if (isOpen && lock !== null) {
         own = { name, file: pathOf(name, 'json') };
         return;
@@ -176,7 +186,7 @@ export async function ticketFolder(
     }),
     abandonedCall: async (call) => {
       for (const name of await namesOfBatch(`call-${call}`))
-        if (!(await isRunningElsewhere(name, 'first'))) return pathOf(name, 'json');
+        if (!(await isFirstRunning(name))) return pathOf(name, 'json');
       return undefined;
     },
     file: () => own.file,

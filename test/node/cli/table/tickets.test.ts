@@ -102,6 +102,23 @@ test('equal calls run together, and each retry takes over one abandoned ticket',
   expect(await first.isEmpty()).toBe(true);
 });
 
+test('of many simultaneous retries, only one goes on', async () => {
+  const directory = newDirectory();
+  const interrupted = await ticketFolder(directory);
+  await interrupted.ofCall('pay').get('pay');
+  await interrupted.ofCall('pay').set('pay', ticket('1'));
+  await interrupted.unlock();
+  const retry = async () => {
+    const folder = await ticketFolder(directory);
+    onTestFinished(folder.unlock);
+    return (await folder.ofCall('pay').get('pay'))?.tag ?? 'a new call';
+  };
+  const outcomes = await Promise.all(
+    Array.from({ length: 6 }, () => retry().catch(({ code }) => code)),
+  );
+  expect(outcomes.sort()).toEqual(['1', ...Array(5).fill('TABLE_BATCH_UNDER_WAY')]);
+});
+
 test('a call whose ticket cannot be stored goes on with a warning, and names no ticket', async () => {
   const directory = newDirectory();
   writeFileSync(join(directory, 'table-batches'), '');
