@@ -98,6 +98,8 @@ function attempt(signer, handle) {
   const { reply, refused, failed } = outcomeOf(handle, forMarker);
   if (reply !== undefined) return `{"reply":${reply},"signer":"${signer}"}`;
   if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
+  // The handler of a definition removes expired events, and counts them in a row that is undone here.
+  removals.length = 0;
   writes.clear();
   for (const [key, texts] of before) writes.set(key, texts);
   const cut = (reason) => reason?.slice(0, reasonLengthMax).toWellFormed();

@@ -8,6 +8,7 @@ import { transactionFuel } from '../../../node/base/defaults.ts';
 import { signWithLifetime } from '../../../node/client/requests/requests.ts';
 import { hasClang } from '../../../programs/build.ts';
 import { buildNative, nativePath } from '../../../programs/runtime/javascript-3/native/build.ts';
+import { transactLimits } from '../../../protocol/table/transact/message.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
 
@@ -69,7 +70,10 @@ describe.each(Object.entries(expensiveValues))('after %s have expired', (_, valu
     for (const { outcome } of calls) expect(outcome).toMatchObject(['done', { reply: 1 }]);
     // All 256 old rows are gone, and no other.
     expect(table.rowCount() - calls.length).toBe(lineOf === kinds.ids ? 2 : 0);
-    expect(Math.max(...calls.map(shareOf))).toBeLessThan(0.25);
+    const shares = calls.map(shareOf);
+    expect(Math.max(...shares)).toBeLessThan(0.25);
+    // The cheapest call has removed nothing.
+    expect(Math.max(...shares) - Math.min(...shares)).toBeLessThan(1 / 6);
   });
 
   test('a call that removes events stays cheap', async () => {
@@ -84,14 +88,26 @@ describe.each(Object.entries(expensiveValues))('after %s have expired', (_, valu
   });
 });
 
-test('a call that emits many events removes twice as many, within a sixth of the fuel', async () => {
+test('a call that emits many events removes twice as many, for under 21,000 fuel per event', async () => {
   const table = await memoryTable(program);
   const line = { key: 'note', message: { input: { event: 1, times: 340 } } };
   const [, plain] = await table.run([line, line]);
   table.timeMs += dayMs;
   const [removing] = await table.run([line]);
   expect(table.rowCount()).toBe(341);
-  expect(shareOf(removing!) - shareOf(plain!)).toBeLessThan(1 / 6);
+  expect(Number(removing!.fuel - plain!.fuel) / 340).toBeLessThan(21_000);
+});
+
+test('a signed request that fails at its reply removes no events', async () => {
+  const table = await memoryTable(program);
+  await table.run([{ key: 'note', message: { input: { event: 1, times: 2 } } }]);
+  table.timeMs += dayMs;
+  const before = table.rowCount();
+  const request = await kinds.markers(table, '', { event: 1, reply: 'x'.repeat(1_024) });
+  const [call] = await table.run([request]);
+  expect(call!.outcome).toMatchObject(['done', { failed: expect.stringContaining('reply') }]);
+  // Its marker is the only change. The stream's row still counts both events.
+  expect(table.rowCount()).toBe(before + 1);
 });
 
 test('in runtime 2, such events use more than a quarter of the fuel', async () => {
@@ -107,10 +123,17 @@ test('the removal of rows takes only the keys that a call has left', async () =>
   await runAll(table, 256, (at) => kinds.ids(table, `a${at}`, { reply: 1 }));
   table.timeMs += 3 * dayMs;
   const before = table.rowCount();
-  // With its id, its event and its stream, the call has 1,003 keys. The id `b-10` starts a sweep.
-  const [call] = await table.run([await kinds.ids(table, 'b-10', { reply: 1, reads: 1_000 })]);
+  const reads = 1_000;
+  // The id `b-10` starts a sweep.
+  const [call] = await table.run([await kinds.ids(table, 'b-10', { reply: 1, reads })]);
   expect(call!.outcome).toEqual(['done', { reply: 1 }]);
-  expect(before + 2 - table.rowCount()).toBeGreaterThan(15);
+  // The call also uses the keys of its id, its event and its stream, of which the first two are new rows.
+  const spareKeys = transactLimits.keys - reads - 3;
+  // Its event removes two older ones, whose keys count once as read and once as removed.
+  const removedEvents = 2;
+  // The sweep reserves two keys for its horizon and its position, whose rows exist already.
+  const removedIds = spareKeys - 2 * removedEvents - 2;
+  expect(before + 2 - table.rowCount()).toBe(removedEvents + removedIds);
 });
 
 test.each([
@@ -128,7 +151,7 @@ test.each([
     const input = { ...options, own: idOf(1_000), limit: 500 };
     const [listed] = await table.run([{ key: 'list', message: { input } }]);
     expect(listed!.outcome).toEqual(['done', { reply: 500 }]);
-    expect(shareOf(listed!)).toBeLessThan(0.8);
+    expect(shareOf(listed!)).toBeLessThan(0.7);
   }
 });
 
