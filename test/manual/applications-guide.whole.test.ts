@@ -126,6 +126,17 @@ test('a transaction whose result was lost runs once, and equal ones can run toge
   expect((await table(pay)).document.data).toMatchObject({ reply: { left: 240 }, repeated: false });
 });
 
+test('the retry of a refused transaction says that the refusal is the earlier one', async () => {
+  const pay = 'call dev0/shop pay {"from":"mei","to":"ama","cents":99999} --json';
+  await table(pay, { isOutputFull: true });
+  const retry = await table(pay);
+  expect([retry.exitCode, retry.document.data.repeated]).toEqual([8, true]);
+  expect(retry.document.warnings).toEqual([
+    expect.stringContaining('refusal of an earlier attempt'),
+  ]);
+  expect((await table(pay)).document).toMatchObject({ data: { repeated: false }, warnings: [] });
+});
+
 test('a bulk operation whose result was lost is not sent again, even with new settings', async () => {
   const interest = 'call shop addInterest {"year":2028}';
   expect((await table(interest, { isOutputFull: true })).err).toContain('same command again');
