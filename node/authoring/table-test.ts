@@ -5,7 +5,7 @@ import { basename } from 'node:path';
 import { hex } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
 import { formatOf } from '../../protocol/table/encoding/format.ts';
-import { messageFuelMax, roundCountMax } from '../../protocol/table/encoding/rounds.ts';
+import { messageFuelMax, patchOf, roundCountMax } from '../../protocol/table/encoding/rounds.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
 import {
@@ -130,7 +130,8 @@ async function runBulkBatch(
     };
     return { root, failure, refusals: [], messages: 0 };
   }
-  if (result.patch) await driveTable(tries.applyPatch(result.patch), host);
+  const patch = patchOf(result);
+  if (patch !== null) await driveTable(tries.applyPatch(patch), host);
   const refused = result.refusals === null ? [] : linesOfBytes(blobs.get(result.refusals)!);
   const refusals = refused
     .map((line) => JSON.parse(line))

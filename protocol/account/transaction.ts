@@ -44,8 +44,7 @@ import {
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
-import { type TableChange, tableChangeShape } from '../table/encoding/change.ts';
-import { orderBytesMax } from '../table/encoding/orders.ts';
+import { knowsLayout, type TableChange, tableChangeShape } from '../table/encoding/change.ts';
 import type { RulesFeatures } from '../versions.ts';
 import { consentMessage, seatShape } from './seat.ts';
 
@@ -161,14 +160,7 @@ function knowsTableChange(features: RulesFeatures, change: TableChange): boolean
     mark('Z146');
     return false;
   }
-  if ('entry' in change) return features.tableTransactions;
-  if (change.kind === 'order')
-    return 'fuelMax' in change
-      ? features.largeOrders
-      : features.orders && change.lines.length <= orderBytesMax;
-  if ('replaces' in change) return features.replacedSettings;
-  if (change.kind === 'convert' || 'separator' in change) return features.trieTables;
-  return 'control' in change ? features.sharedTables : features.tables;
+  return knowsLayout(features, change);
 }
 
 /**

@@ -197,58 +197,56 @@ export function struct<T extends Record<string, unknown>>(
   };
 }
 
-/**
- * A struct to which later rules have added fields. Either all added fields are present or none is, in
- * which case the encoding equals that of the original struct.
- */
-export function extended<T extends Record<string, unknown>, M extends Record<string, unknown>>(
-  fields: Fields<T>,
-  more: Fields<M>,
-): Shape<Readonly<T> & Readonly<Partial<M>>> {
-  type Whole = Readonly<T> & Readonly<Partial<M>>;
-  const short = struct(fields);
-  const long = struct({ ...fields, ...more } as never) as unknown as Shape<Whole>;
-  const names = Object.keys(more);
-  const length = Object.keys(fields).length + names.length;
-  return {
-    form: { kind: 'struct', layouts: [fields, { ...fields, ...more }] },
-    write: (value) => (names.some((name) => name in value) ? long : short).write(value as never),
-    read: (wire, at) => {
-      const isLong = Array.isArray(wire) && wire.length === length;
-      return (isLong ? long : short).read(wire, at) as Whole;
-    },
-  };
-}
-
 type Fields<T> = { readonly [K in keyof T]: Shape<T[K]> };
+type Extensions<All> = All extends readonly [infer First, ...infer Rest]
+  ? { readonly [K in keyof First]?: ShapeOf<First[K]> } & Extensions<Rest>
+  : unknown;
 
-/** Like {@link extended}, applied twice: the `last` fields are only present together with `more`. */
-export function extendedTwice<
+/**
+ * A struct to which groups of fields have been added. A group is present as a whole, and only together with
+ * all groups before it. Without any group, the encoding equals that of the original struct.
+ *
+ * This suits optional settings and exported types. If the fields tell a version, use `layouts.ts`.
+ */
+export function extended<
   T extends Record<string, unknown>,
-  M extends Record<string, unknown>,
-  L extends Record<string, unknown>,
->(
-  fields: Fields<T>,
-  more: Fields<M>,
-  last: Fields<L>,
-): Shape<Readonly<T> & Readonly<Partial<M>> & Readonly<Partial<L>>> {
-  const short = extended(fields, more);
-  const long = extended({ ...fields, ...more }, last);
-  const names = Object.keys(last);
-  const length = Object.keys({ ...fields, ...more, ...last }).length;
+  const All extends readonly StructLayout[],
+>(fields: Fields<T>, ...groups: All): Shape<Readonly<T> & Extensions<All>> {
+  const layouts: StructLayout[] = [fields];
+  for (const group of groups) layouts.push({ ...layouts.at(-1), ...group });
+  const shapes = layouts.map((layout) => struct<Record<string, unknown>>(layout));
+  const lengths = layouts.map((layout) => Object.keys(layout).length);
+  const added = groups.map((group) => Object.keys(group));
   return {
-    form: {
-      kind: 'struct',
-      layouts: [fields, { ...fields, ...more }, { ...fields, ...more, ...last }],
+    form: { kind: 'struct', layouts },
+    write: (value) => {
+      const last = added.findLastIndex((names) => names.some((name) => name in value));
+      return shapes[last + 1]!.write(value);
     },
-    write: (value) => (names.some((name) => name in value) ? long : short).write(value as never),
-    read: (wire, at) =>
-      (Array.isArray(wire) && wire.length === length ? long : short).read(wire, at) as never,
+    read: (wire, at) => {
+      const index = Array.isArray(wire) ? lengths.indexOf(wire.length) : 0;
+      return shapes[Math.max(index, 0)]!.read(wire, at) as never;
+    },
+  };
+}
+
+/** A struct whose value omits one nullable field instead of having null in it. */
+export function omittingNull<T extends object, Name extends keyof T & string>(
+  shape: Shape<T>,
+  name: Name,
+): Shape<Omit<T, Name> & { readonly [K in Name]?: NonNullable<T[K]> }> {
+  return {
+    ...shape,
+    write: (value) => shape.write({ [name]: null, ...value } as T),
+    read: (wire, at) => {
+      const { [name]: given, ...others } = shape.read(wire, at);
+      return (given === null ? others : { ...others, [name]: given }) as never;
+    },
   };
 }
 
 /**
- * Like {@link extendedTwice}, but `last` can be present without `more`, which must be one field. That field
+ * Like {@link extended} with two groups, but `last` can be present without `more`, which must be one field. That field
  * is then written as null.
  */
 export function extendedEither<
@@ -262,21 +260,15 @@ export function extendedEither<
 ): Shape<Readonly<T> & Readonly<Partial<M>> & Readonly<Partial<L>>> {
   const [name, shape] = Object.entries(more)[0] as [string, Shape<unknown>];
   const all = { ...fields, [name]: nullable(shape), ...last };
-  const short = extended(fields, more);
-  const long = struct<Record<string, unknown>>(all as never);
+  const short: Shape<object> = extended(fields, more as StructLayout);
+  const long = omittingNull(struct<Record<string, unknown>>(all as never), name);
   const names = Object.keys(last);
   const length = Object.keys(all).length;
   return {
     form: { kind: 'struct', layouts: [fields, { ...fields, ...more }, all] },
-    write: (value) =>
-      names.some((one) => one in value)
-        ? long.write({ [name]: null, ...value })
-        : short.write(value),
-    read: (wire, at) => {
-      if (!Array.isArray(wire) || wire.length !== length) return short.read(wire, at) as never;
-      const { [name]: given, ...others } = long.read(wire, at);
-      return (given === null ? others : { ...others, [name]: given }) as never;
-    },
+    write: (value) => (names.some((one) => one in value) ? long : short).write(value as never),
+    read: (wire, at) =>
+      (Array.isArray(wire) && wire.length === length ? long : short).read(wire, at) as never,
   };
 }
 

@@ -7,7 +7,7 @@ import { CodecError } from '../codec/error.ts';
 import {
   bigUint,
   bool,
-  extendedTwice,
+  extended,
   fixedBytes,
   list,
   oneOf,
@@ -121,7 +121,7 @@ export function nonDefaultTerms({
   return admits || tableBytes !== defaultTableBytes ? { admits, tableBytes } : {};
 }
 
-const genesisFields = extendedTwice(
+const genesisFields = extended(
   {
     version: uint(255),
     nonce: fixedBytes(digestBytes),

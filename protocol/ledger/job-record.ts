@@ -5,7 +5,7 @@ import { type Codec, codec } from '../codec/codec.ts';
 import {
   bigUint,
   bool,
-  extendedTwice,
+  extended,
   fixedBytes,
   list,
   nullable,
@@ -118,7 +118,7 @@ const recordFields = {
   ended: nullable(uint(heightMax)),
 };
 
-const recordShape = extendedTwice(
+const recordShape = extended(
   recordFields,
   {
     /**

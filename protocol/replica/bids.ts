@@ -16,8 +16,9 @@ import {
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { machinePrice } from '../ledger/contract-calls.ts';
 import { offenderOf } from '../ledger/epochs/evidence.ts';
+import { emptySize } from '../ledger/legacy/tables.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { emptySize, tableDepositOf } from '../ledger/tables/deposit.ts';
+import { tableDepositOf } from '../ledger/tables/deposit.ts';
 import { transactionsWeightMax, transactionWeight } from '../ledger/weight.ts';
 import { blockTransactionCountMax } from '../params.ts';
 

@@ -176,7 +176,7 @@ function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
 /** Publishes a transaction on the `jobs` topic. Returns its length in bytes. */
 function publishTransaction(state: ReplicaState, signed: SignedTransaction): number {
   const bytes = signedTransactionCodec.encode(signed);
-  notePublished(state, signed, state.rules.ledger.features.largeOrders ? bytes.length : 0);
+  notePublished(state, signed, state.rules.ledger.features.sizedRepeats ? bytes.length : 0);
   state.effects.push({ kind: 'publish', topic: 'jobs', bytes });
   return bytes.length;
 }

@@ -5,7 +5,7 @@ import type { StepReply } from '../execution/step.ts';
 import { isDue, type Paced, pause } from '../pace.ts';
 import { fuelCallMax } from '../params.ts';
 import { canonicalPair, canonicalValue } from './canonical.ts';
-import { callBaseFuel, type RoundInput } from './encoding/rounds.ts';
+import { callBaseFuel, type RoundTerms } from './encoding/rounds.ts';
 import { TableFault, tableFailure, tableReasonLengthMax } from './failure.ts';
 import type { TableWork } from './host.ts';
 import { byteFuel } from './limits.ts';
@@ -42,7 +42,7 @@ export type StepTally = {
 /** Runs all messages of some rows, in as many calls as they need. @see spec/protocol/table.md Z15 */
 export function* runRows(
   rows: readonly AddressedRow[],
-  round: RoundInput,
+  round: RoundTerms,
   tally: StepTally,
   check: () => void,
 ): TableWork<void> {

@@ -2,9 +2,8 @@
  * Tables: millions of rows under one Merkle root, changed by transitions that seats compute in parts.
  *
  * - A *row* is a key with a JSON value (`row.ts`). Its *path* is the hash of its key.
- * - In format 1 (`legacy/`), a *page* holds the rows whose paths share a prefix, and the *root* is the
- *   content id of the list of all pages. In format 2 (`trie/`), it is that of a Merkle trie over the
- *   rows. `format.ts` chooses between them.
+ * - The *root* is that of a Merkle trie over the rows (`trie/`). That is format 2. `format.ts` chooses
+ *   between it and the older format 1 (`legacy/`), and `encoding/` has every released layout.
  * - A *batch* is a list of messages to rows. A *transition* applies a batch atomically, in *rounds*.
  *   The first round delivers the batch's messages, and each later round delivers the messages that the
  *   previous round sent.
@@ -20,37 +19,38 @@
  *
  * The rules are in spec/protocol/table.md.
  */
-import { isConversion } from './encoding/change.ts';
+
+import { gatherTermsOf } from './encoding/change.ts';
 import { formatOf } from './encoding/format.ts';
-import type { Gathered, GatherInput, RoundInput } from './encoding/rounds.ts';
+import type { Gathered, GatherInput, RoundTerms } from './encoding/rounds.ts';
+import { outcomeSizeOf, roundTermsOf, type TableOutcomeSize } from './encoding/rounds.ts';
 import { type TableFailure, tableFailure } from './failure.ts';
 import { gather, stepParts } from './format.ts';
 import { blobsOf, type TableWork } from './host.ts';
-import { type PageLimits, pageLimits } from './legacy/page.ts';
+import type { PageLimits } from './legacy/page.ts';
 
 /** Everything that a transition depends on, apart from its program. */
 export type TransitionInput = Pick<GatherInput, 'root' | 'batch'> &
-  Omit<RoundInput, 'round' | 'root'> & {
+  Omit<RoundTerms, 'round'> & {
     /** The maximum number of rounds. */
     readonly rounds: number;
   };
 
 /** A completed transition: the resulting table, and the totals over all rounds. */
-export type TransitionResult = Omit<
-  Extract<Gathered, { kind: 'done' }>,
-  'kind' | 'parts' | 'partBytes'
-> & { readonly rounds: number };
+export type TransitionResult = TableOutcomeSize &
+  Pick<Extract<Gathered, { kind: 'done' }>, 'messages' | 'refusals' | 'refused'> & {
+    readonly rounds: number;
+  };
 
 /** Runs a whole transition locally, with the same result that seats compute in their jobs. */
 export function* runTransition(
   input: TransitionInput,
-  limits: PageLimits = pageLimits,
+  limits?: PageLimits,
 ): TableWork<TransitionResult | { readonly failure: TableFailure }> {
-  const makesTrie = formatOf(input) === 2 || isConversion(input);
   // The previous patch has no effect on the rows.
-  const trieTerms = makesTrie && { fuel: input.isEdit ? 0n : input.fuel, patch: null };
+  const terms = gatherTermsOf({ format: formatOf(input), patch: null }, input);
   let next: GatherInput = {
-    ...trieTerms,
+    ...terms,
     root: input.root,
     batch: input.batch,
     isEach: input.each !== null,
@@ -60,31 +60,22 @@ export function* runTransition(
   for (let round = 1; ; round++) {
     const { gathered } = yield* gather(next, limits);
     if (gathered.kind === 'failed') return { failure: gathered.failure };
-    const { root, pages, rows, bytes, parts, refusals, refused, patch } = gathered;
+    const { root, parts, refusals, refused } = gathered;
     sums = {
       ...sums,
       messages: sums.messages + gathered.messages,
       ...(refusals && { refusals, refused }),
     };
-    if (parts.length === 0)
-      return {
-        root,
-        pages,
-        rows,
-        bytes,
-        ...(patch !== undefined && { patch }),
-        ...sums,
-        rounds: round - 1,
-      };
+    if (parts.length === 0) return { ...outcomeSizeOf(gathered), ...sums, rounds: round - 1 };
     if (round > input.rounds) return { failure: tableFailure('TABLE_TOO_MANY_ROUNDS') };
     const { table, writer, timeMs, isEdit, fuel } = input;
     const each = round === 1 ? input.each : null;
-    const own = { table, writer, timeMs, round, each, isEdit, fuel, ...(makesTrie && { root }) };
+    const own = { table, writer, timeMs, round, each, isEdit, fuel, ...roundTermsOf(gathered) };
     const blobs: Uint8Array[] = [];
     for (const [part, cid] of parts.entries())
       blobs.push((yield* stepParts([{ part, cid }], own, limits)).value);
     next = {
-      ...trieTerms,
+      ...terms,
       root,
       batch: null,
       isEach: false,

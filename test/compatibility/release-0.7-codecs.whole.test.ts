@@ -8,7 +8,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporar
 import { hex } from '../../protocol/bytes.ts';
 import { type Codec, codec } from '../../protocol/codec/codec.ts';
 import { writePlain } from '../../protocol/codec/plain.ts';
-import { extended, uint } from '../../protocol/codec/schema.ts';
+import { extended, type Shape, uint } from '../../protocol/codec/schema.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { extractCommit, hasCommit } from '../support/released/commit-sources.ts';
@@ -53,7 +53,7 @@ const geneses = [1, 2, 4, 6].map((version) =>
   devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version }),
 );
 
-function answerOf(format: Codec<unknown>, bytes: Uint8Array) {
+function answerOf<T>(format: Codec<T>, bytes: Uint8Array) {
   try {
     const value = format.decode(bytes);
     return { value, written: hex(format.encode(value)) };
@@ -64,18 +64,19 @@ function answerOf(format: Codec<unknown>, bytes: Uint8Array) {
 }
 
 /** The shape of a genesis has checks that are written by hand, so its values come from real networks. */
-function genesisWire(d: Draw, { shape }: Codec<unknown>) {
+function genesisWire(d: Draw, shape: Shape<unknown>) {
   const { admits, tableBytes, ...genesis } = d.pick(geneses);
   const hasLast = genesis.version >= 4 && d.flag();
   return shape.write({ ...genesis, ...(hasLast && { admits: d.flag(), tableBytes: 2 ** 30 }) });
 }
 
 /** Returns how many inputs were accepted and rejected. */
-function compare(name: string, released: Codec<unknown>, now: Codec<unknown>) {
+function compare<Released, Now>(name: string, released: Codec<Released>, now: Codec<Now>) {
   const counts = { accepted: 0, rejected: 0 };
   for (let index = 0; index < caseCount; index++) {
     const d = new Draw(name, index);
-    const wire = name === 'genesis' ? genesisWire(d, released) : wireOfShape(d, released.shape);
+    const wire =
+      name === 'genesis' ? genesisWire(d, released.shape) : wireOfShape(d, released.shape);
     const valid = writePlain(wire);
     const flipped = valid.with(d.below(valid.length), d.below(256));
     for (const bytes of [valid, flipped, writePlain(mutatedWire(d, wire))]) {
@@ -115,6 +116,6 @@ test('the comparison finds a layout that was added or lost, and a limit that has
     extended(first, { ...second, third: uint(9) }),
     extended(first, { second: uint(2) }),
   ])
-    expect(() => compare('twin', released, codec('twin', 64, shape))).toThrow();
+    expect(() => compare('twin', released, codec<unknown>('twin', 64, shape))).toThrow();
   expect(compare('twin', released, released).rejected).toBeGreaterThan(0);
 });

@@ -104,12 +104,12 @@ describe('tables', () => {
     };
     expect(
       [
-        'paged/gather.ts',
+        'legacy/gather.ts',
         'messages.ts',
         'trie/patch.ts',
         'trie/gather.ts',
         'part.ts',
-        'format.ts',
+        'format-rules.ts',
       ].map(detailsIn),
     ).toEqual([
       [

@@ -1,6 +1,7 @@
 // Goal: the conversion in docs/compatibility.md works as written, and the explorer shows tables of format 2.
 // Method: the command line in real processes, and Chromium, against a development network with rules 6.
 // `SCREENSHOTS=FOLDER` saves pictures of the pages of a registry.
+
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { ed25519 } from '@noble/curves/ed25519.js';
@@ -15,6 +16,7 @@ import { chromiumPath, startChromium } from '../fixtures/browser/chromium.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { devFlags } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
+import { inFormat2 } from '../support/tables/tags.ts';
 import { buildTableProgram } from '../support/tables/transactions.ts';
 import { until } from '../support/until.ts';
 
@@ -114,7 +116,7 @@ test.skipIf(chromiumPath === null)(
     ];
     const program = await buildTableProgram(registrySource);
     const { address } = await tables.create('registry', { program, rows, separator: '/' });
-    const { createdMs } = await provedHead(await openSession({ node }), unhex(address)!);
+    const { createdMs } = inFormat2(await provedHead(await openSession({ node }), unhex(address)!));
     const secret = new Uint8Array(32).fill(7);
     const signer = {
       kind: 'ed25519',

@@ -2,6 +2,7 @@
 // bounded work, and a node that lies cannot add a message.
 // Method: the node's search in a real journal, and the client's check, on a bare ledger. Receipts are taken
 // as verified, but inputs are checked. table-transactions.whole.test.ts has transactions and a real node.
+
 import { expect, onTestFinished, test, vi } from 'vitest';
 import {
   type RowMessagesView,
@@ -20,6 +21,7 @@ import { type TransitionRecord, transitionCodec } from '../../protocol/ledger/ta
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import { stateProofCodec } from '../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
+import { orderOf } from '../../protocol/table/encoding/change.ts';
 import { groupLogCodec } from '../../protocol/table/encoding/orders.ts';
 import { linesOf } from '../support/tables/model.ts';
 import { TableWorld } from '../support/tables/world.ts';
@@ -176,14 +178,21 @@ test('the search reports holes, large inputs and the end of the journal', async 
 
 test('a group shows the outcomes that its log has, and no order that is known not to have run', async () => {
   const order = (message: number, isTransaction: boolean) => {
-    const { kind, table: _, ...fields } = world.order(table, [[key, message]]);
-    return {
-      ...fields,
-      writer: world.address(1),
-      ...(isTransaction && { fuelMax: 1n, entry: 'transact' as const }),
-    };
+    const large = isTransaction && ({ fuelMax: 1n, entry: 'transact' } as const);
+    return orderOf(world.address(1), { ...world.order(table, [[key, message]]), ...large });
   };
-  const terms = { table, root: edit.root, version: 0, timeMs: 0, rate: 0n, price: 0n, room: 0 };
+  const terms = {
+    table,
+    root: edit.root,
+    version: 0,
+    timeMs: 0,
+    rate: 0n,
+    price: 0n,
+    room: 0,
+    allows: 'small',
+    format: 1,
+    patch: null,
+  } as const;
   const orders = [order(1, true), order(2, true), order(3, false), order(4, false), order(5, true)];
   const outcomes = [linesOf([['done', 9]]), proof, proof];
   const { readAll } = await scene([

@@ -42,9 +42,9 @@ function afterRound(
 ) {
   const values = [0, 1].map((lane) => {
     const own = laneSubtasks(parts.length, 2, lane).map((part) => ({ part, cid: parts[part]! }));
-    return host.put(host.run(stepParts(own, { ...terms, round })).value);
+    return host.put(host.run(stepParts(own, { ...terms, format: 1, round })).value);
   });
-  return gathered({ root, batch: null, isEach: false, values: arrange(values) });
+  return gathered({ format: 1, root, batch: null, isEach: false, values: arrange(values) });
 }
 
 test('the batch has the stated pages, parts and rounds, and one root in either order of lanes', () => {
@@ -52,6 +52,7 @@ test('the batch has the stated pages, parts and rounds, and one root in either o
   const table = host.run(runTransition({ ...edit, batch: host.batch(accounts) }));
   if ('failure' in table) throw new Error(table.failure.code);
   const first = gathered({
+    format: 1,
     root: table.root,
     batch: host.batch(transfers),
     isEach: false,

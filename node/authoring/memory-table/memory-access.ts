@@ -1,7 +1,8 @@
 /** Gives a typed client its access to a table in memory, which runs the validators' own rules. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { readSignedReply, requestField } from '../../../protocol/receipt/table/signed-outcome.ts';
-import { messageFuelMax, roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
+import { messageFuelMax, patchOf, roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { transactionFuel } from '../../base/defaults.ts';
@@ -131,7 +132,8 @@ async function applyToRows(
   });
   const end = await driveTable(work, host);
   if ('failure' in end) throw failureError(end.failure, batch, (at) => `the batch has failed${at}`);
-  if (end.patch) await driveTable(host.tries.applyPatch(end.patch), host);
+  const patch = patchOf(end);
+  if (patch !== null) await driveTable(host.tries.applyPatch(patch), host);
   return {
     version: commit(state, host.tries.get(end.root)!),
     refused: end.refused,

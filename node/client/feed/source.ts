@@ -2,6 +2,7 @@
 
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
@@ -63,7 +64,7 @@ export async function fetchTop(
   // An empty table needs nothing but its separator.
   const view =
     (await source.witness(version, root, [])) ??
-    new TrieView((await source.head()).head.separator ?? null, null);
+    new TrieView(separatorOf((await source.head()).head), null);
   if (!sameBytes(view.root, root)) throw gapError(`the rows of version ${version}`);
   return view;
 }

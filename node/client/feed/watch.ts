@@ -157,12 +157,7 @@ async function builtFrom(
   { version, root }: VersionName,
   rows: Streamed<TableRow>,
 ): Promise<BuiltVersion> {
-  // The head has the right separator, unless the table has been deleted since.
-  const { separator } =
-    formatOf({ root }) === 2
-      ? ((await source.witness(version, root, [])) ?? (await source.head()).head)
-      : { separator: null };
-  if (separator === undefined) throw gapError(`the separator of version ${version}`);
+  const separator = formatOf({ root }) === 2 ? await separatorAt(source, { version, root }) : null;
   const built = await buildVersion(linesOfRows(rows), root, separator);
   if (built !== null) return built;
   throw new TableError('TABLE_MALFORMED', `the rows are not those of version ${version}`);
@@ -208,4 +203,16 @@ export async function* watchTable(
         }),
       ),
     };
+}
+
+/** The head has the right separator, unless the table has been deleted since. */
+async function separatorAt(
+  source: FeedSource,
+  { version, root }: VersionName,
+): Promise<string | null> {
+  const view = await source.witness(version, root, []);
+  if (view !== null) return view.separator;
+  const { head } = await source.head();
+  if (head.format === 1) throw gapError(`the separator of version ${version}`);
+  return head.separator;
 }

@@ -97,15 +97,15 @@ async function followMarker<Reply>(
   table: Uint8Array,
   request: SignedRequest,
 ): Promise<RequestOutcome<Reply>> {
-  const { createdMs } = (await provedRow(session, table, '-')).head;
-  const scope = createdMs === undefined ? null : { table: hex(table), createdMs };
+  const first = (await provedRow(session, table, '-')).head;
+  const scope = first.format === 2 ? { table: hex(table), createdMs: first.createdMs } : null;
   if (scope === null || !(await isSignedFor(scope, request))) return unknown('other-table');
   const markerKey = markerKeyOf(scope, request);
   const { deadlineMs } = request.message.signed;
   let decisive: number | null = null;
   const check = async (): Promise<RequestOutcome<Reply> | undefined> => {
     const { head, text, proof, blockTimeMs } = await provedRow(session, table, markerKey);
-    if (head.createdMs !== createdMs) return unknown('other-table');
+    if (head.format === 1 || head.createdMs !== scope.createdMs) return unknown('other-table');
     const proved = { markerKey, version: head.version, proof };
     if (text !== null) return { ...outcomeIn<Reply>(text), ...proved };
     if (blockTimeMs <= deadlineMs) return undefined;

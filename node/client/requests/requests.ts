@@ -141,13 +141,15 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
 }
 
 /** Rejects a table that could not store markers. */
-function creationOf({ name, createdMs, separator }: TableHead): number {
+function creationOf(head: TableHead): number {
+  const { name } = head;
   const advice = 'its owner must create a table with `--separator /`';
-  if (createdMs === undefined)
+  if (head.format === 1)
     throw new TableError(
       'TABLE_NEEDS_FORMAT_2',
       `signed requests need format 2, but the table ${name} has format 1; ${advice}`,
     );
+  const { createdMs, separator } = head;
   if (separator !== '/')
     throw new TableError(
       'TABLE_NO_SEPARATOR',

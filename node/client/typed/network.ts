@@ -60,9 +60,10 @@ async function openLatest(
       : cause;
   });
   const { head, blockTimeMs } = latest;
-  const { name, program, createdMs } = head;
-  if (program === null || createdMs === undefined || head.separator !== separator)
+  const { name, program } = head;
+  if (program === null || head.format === 1 || head.separator !== separator)
     throw noDefinition(name);
+  const { createdMs } = head;
   const installed = () =>
     programOf(session, program, (shared) => fetchDefinition(shared, table, name, program));
   return {

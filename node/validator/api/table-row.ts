@@ -1,5 +1,7 @@
 /** Reads one row of a table for the API, in either format. */
+
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { issueRowProof } from '../../../protocol/receipt/table/legacy/issue.ts';
 import { issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
@@ -19,7 +21,7 @@ const sampledKeyCount = 256;
 type TableReader = ReturnType<typeof tableReader>;
 type WantedRow = {
   readonly table: Uint8Array;
-  readonly head: Pick<TableHead, 'root' | 'separator'>;
+  readonly head: TableHead;
   readonly key: string;
 };
 /** The value is JSON. `state` is a proof of the head. */
@@ -44,10 +46,11 @@ async function pagedRow(
 
 async function trieRow(
   reader: TableReader,
-  { table, head: { root, separator = null }, key }: WantedRow,
+  { table, head, key }: WantedRow,
   signal: AbortSignal,
 ): Promise<FoundRow> {
-  const path = triePathOf(key, separator);
+  const { root } = head;
+  const path = triePathOf(key, separatorOf(head));
   const queries = [pathQuery(path)];
   const view = await reader.trie({ table, root, queries }, signal);
   return {
@@ -68,9 +71,11 @@ export function readRow(
 /** Whether `key` ends with the table's separator, and some row begins with it. */
 export async function isFilledPrefix(
   reader: TableReader,
-  { table, head: { root, separator }, key }: WantedRow,
+  { table, head, key }: WantedRow,
   signal: AbortSignal,
 ): Promise<boolean> {
+  const { root } = head;
+  const separator = separatorOf(head);
   if (!separator || !key.endsWith(separator)) return false;
   const query = rangeQuery({ prefix: key, from: key, isAfter: false, limit: 1 }, separator);
   return (await reader.trie({ table, root, queries: [query] }, signal)).pieces(query).length > 0;

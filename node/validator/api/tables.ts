@@ -10,6 +10,7 @@ import {
 } from '../../../protocol/ledger/tables/order-store.ts';
 import { approvalsOf } from '../../../protocol/ledger/tables/owners.ts';
 import {
+  separatorOf,
   type TableHead,
   type TransitionRecord,
   tableHeadCodec,
@@ -25,6 +26,7 @@ import {
   tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
@@ -168,7 +170,7 @@ function tableView({
     loss: `1e-${head.lossExponent}`,
     adversary: head.adversary,
     tableFormat: formatOf(head),
-    separator: head.separator ?? null,
+    separator: separatorOf(head),
     version: head.version,
     ...sizeView(head),
     deposit: `${head.deposit}`,
@@ -302,7 +304,7 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly R
     route(routes.orderOutcomes, async ({ params, request: { signal } }) => {
       const { order, read } = orderAt(params);
       const entry = read();
-      if (entry?.kind !== 'ended' || !entry.outcomes || entry.log === null)
+      if (entry?.kind !== 'ended' || outcomesRootOf(entry) === null || entry.log === null)
         unknown(`no outcomes of transactions with the tag ${order.tag}`);
       const log = await readLog(order.table, entry.record.number, entry.log.cid, signal);
       const lines = log?.orders[entry.place]?.lines;

@@ -24,7 +24,7 @@ export function parametersFor(version: number, seats: number): NetworkParameters
   const defaults = defaultParameters(version);
   // Networks of earlier rules are made only to work with the releases that had them.
   if (seats <= largeSeatCount)
-    return featuresOf(version).largeOrders ? { ...defaults, stepMinMs: shortStepMs } : defaults;
+    return featuresOf(version).tunedGenesis ? { ...defaults, stepMinMs: shortStepMs } : defaults;
   const timeoutMs = Math.min(timeoutMsPerSeat * seats, defaults.viewTimeoutMaxMs);
   return {
     ...defaults,
@@ -50,7 +50,7 @@ export function sharedCoreTimeouts(
   cores: number,
 ): Partial<NetworkParameters> {
   // Some releases that had the earlier rules do not start with such a long heartbeat.
-  if (!featuresOf(version).largeOrders) return {};
+  if (!featuresOf(version).tunedGenesis) return {};
   const seatsPerCore = Math.ceil(seats / cores);
   if (seatsPerCore <= seatsPerCoreMax) return {};
   const ms = Math.min(seatsPerCore * sharedTimeoutMs.perSeat, sharedTimeoutMs.max);

@@ -165,7 +165,7 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
 
   const of = { table, adversary: job.adversary };
-  const isPagedStep = task.kind === 'step' && task.input.root === undefined;
+  const isPagedStep = task.kind === 'step' && task.input.format === 1;
   const ownParts = isPagedStep ? task.parts.filter((_, at) => at % duty.lanes === duty.lane) : [];
   const readPages = readingAhead(
     ownParts.filter(isShelved),

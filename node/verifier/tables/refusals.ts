@@ -1,8 +1,10 @@
 /** Decides what a file shows about refused messages. A receipt has their number, but no replies. */
+
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 
 type ProvedBatch = Extract<ProvedOfTable, { kind: 'transition' | 'outcome' }>;
 
@@ -15,7 +17,9 @@ const advice = 'ask for the outcome proof of the transaction that matters';
 
 /** The receipt of a whole group does not say which of its orders had transactions. */
 export function mayHaveTransactions({ record, order }: ProvedBatch): boolean {
-  return order === undefined ? isGroup(record) && formatOf(record) === 2 : Boolean(order.outcomes);
+  return order === undefined
+    ? isGroup(record) && formatOf(record) === 2
+    : outcomesRootOf(order) !== null;
 }
 
 export function isAllRefused({ outcome, messages, refused }: TransitionRecord): boolean {

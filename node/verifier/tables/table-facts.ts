@@ -89,7 +89,7 @@ function transactionTexts(
   { messages, refused }: TransitionRecord,
   order: ProvedOrder | undefined,
 ): Readonly<Record<string, string>> {
-  if (order?.outcomes === undefined) return {};
+  if (order?.entry !== 'transact') return {};
   const entry = 'transact: each message is a transaction';
   if (order.outcomes === null) return { entry };
   return {

@@ -15,6 +15,7 @@ import {
 import { hasSignedRequest } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
 import { isConversion } from '../../../protocol/table/encoding/change.ts';
+import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { textOfBytes } from '../../../protocol/table/row.ts';
 import { counted } from '../../base/text.ts';
 import { VerifyError } from '../error.ts';
@@ -146,7 +147,8 @@ async function compareCopies(
     const outcome = await reexecute.transition(proved.table, proved.record, own, proved.order);
     findings.push(reportFinding('reexecution', outcome));
   }
-  if (batch === undefined || !proved.order?.outcomes) return { rows, findings, notes };
+  if (batch === undefined || outcomesRootOf(proved.order) === null)
+    return { rows, findings, notes };
   const signedRequests = hasSignedRequest(textOfBytes(batch.bytes)) ? 'some' : 'none';
   return { rows, findings, notes, signedRequests };
 }
@@ -242,7 +244,7 @@ function tableOutcome(
     return { title, summary: 'This is what the table contained for the key at that time.', facts };
   }
   const hasFailed = proved.record.outcome.kind === 'failed';
-  const isTransacted = proved.order?.outcomes !== undefined;
+  const isTransacted = proved.order?.entry === 'transact';
   const { record, order } = proved;
   const isOrder = order !== undefined && (order.count > 1 || isTransacted);
   const title = isOrder ? orderText(record, order) : `transition ${record.number}`;

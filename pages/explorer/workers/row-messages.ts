@@ -49,11 +49,11 @@ function* messagesTo(
 ): Generator<AddressedMessage> {
   const log = input !== null && isGroup(record) ? groupLogCodec.decode(input) : null;
   const orders = log?.orders.slice(0, log.outcomes?.length) ?? [
-    { writer: record.writer, lines: input },
+    { writer: record.writer, lines: input, entry: 'step' },
   ];
   for (const [place, order] of orders.entries()) {
     const outcomes = log?.outcomes?.[place]?.length ? log.outcomes[place] : null;
-    if ('entry' in order && outcomes === null) continue;
+    if (order.entry === 'transact' && outcomes === null) continue;
     const doubt = log ? (outcomes ? null : 'group') : record.refused > 0 ? 'refusals' : null;
     for (const one of messagesOf({ lines: order.lines, each: record.each, refusals: [], outcomes }))
       if (one.key === key || one.line === 0) yield { ...one, writer: hex(order.writer), doubt };

@@ -53,7 +53,7 @@ export function advanceEras(
   mark('Z82');
   const place = cursor.place(tableErasCodec, erasKey(table));
   const recordAt = (number: number): TransitionRecord =>
-    number === record.number ? record : tableStore(cursor).transition(table, number).get()!;
+    number === record.number ? record : tableStore(cursor).transition(table, number).existing();
   const oldest = Math.max(0, record.number - transitionCountMax);
   let summary = place.get() ?? {
     next: oldest,

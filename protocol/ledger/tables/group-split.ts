@@ -37,7 +37,7 @@ export function splitGroup(
 ): boolean {
   if (!rules.features.splitGroups || !mayStemFromOneOrder(failure)) return false;
   const store = orderStore(cursor, table);
-  const group = store.group().get()!;
+  const group = store.group().existing();
   const orders = group.orders.slice(0, group.result?.results.length);
   if (orders.length === 1) return false;
   mark('Z168');

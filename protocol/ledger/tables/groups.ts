@@ -1,27 +1,21 @@
 /** The job of a group: chooses its orders, and applies its result. */
 
-import { mark, present } from '../../assert.ts';
-import { minBigInt, total } from '../../big-integers.ts';
+import { assert, mark, present } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import { votesFor } from '../../lane/votes.ts';
 import { slowItemMsMax } from '../../params.ts';
+import type { GroupTerms } from '../../table/encoding/orders.ts';
 import {
   type GroupResult,
   groupOrderCountMax,
   groupResultCodec,
   largeGroupLimits,
-  logBytesMax,
   noSuccessCode,
-  type OrderResult,
-  orderGrowthMax,
-  orderLimitsOf,
-  orderMessageCountMax,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
-import { formatOfSize } from '../../table/encoding/rounds.ts';
-import { largeOrderLimits } from '../../table/limits.ts';
+import { groupRules } from '../../table/terms.ts';
 import type { BlockContext } from '../context.ts';
 import { rulesOfLane } from '../job-record.ts';
 import { planOf } from '../jobs/draw.ts';
@@ -38,16 +32,14 @@ import { groupableOrders, inRotation, removeOrders } from './order-queue.ts';
 import { type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
 import { controlOf } from './owners.ts';
+import type { TableHead } from './store.ts';
 import { type TableRun, tableStore } from './store.ts';
 import { beginStoring, completeRun, tableHolders } from './storing.ts';
+import { allowedOrders } from './task.ts';
 
 /** The weight of ending one order, and of choosing it for a group. */
 const endWeight = 100;
 const chooseWeight = 10;
-/** Deadlines allow one unit of time for each such number of orders. */
-const timedOrderCount = 32;
-/** From rules 6, they allow one for each such amount of declared fuel instead. */
-const timedFuel = 2n ** 30n;
 
 /** Small orders never reach the limit on their bytes. */
 function nextOrders(store: OrderStore): readonly TableOrder[] {
@@ -62,14 +54,22 @@ function nextOrders(store: OrderStore): readonly TableOrder[] {
   return orders;
 }
 
-/** Adds the time for its orders to the milliseconds that a group is allowed. @see spec/protocol/orders.md Z122 */
-function timeFor({ rules }: TaskLedger, orders: readonly TableOrder[], baseMs: number): number {
-  if (!rules.features.largeOrders)
-    return baseMs + batchMs * Math.floor(orders.length / timedOrderCount);
-  mark('Z122');
-  const declared = total(orders.map((order) => orderLimitsOf(order).fuel));
-  const most = largeGroupLimits.fuel + largeOrderLimits.fuel;
-  return Math.min(baseMs + batchMs * Number(minBigInt(declared, most) / timedFuel), slowItemMsMax);
+/** What a group's seats learn about its table. @param perLane - The seats that its orders pay for. */
+function termsOf(
+  ledger: TaskLedger,
+  table: Uint8Array,
+  head: TableHead,
+  perLane: number,
+): GroupTerms {
+  const { price, timeMs } = ledger;
+  const { root, version } = head;
+  const rate = price * BigInt(perLane);
+  const terms = { table, root, version, timeMs, price, rate, room: roomFor(ledger, head) };
+  const allows = allowedOrders(ledger, head);
+  if (allows !== 'transactions') return { ...terms, allows, format: 1, patch: null };
+  assert(head.format === 2, 'only a table of format 2 runs transactions');
+  const { format, patch, createdMs } = head;
+  return { ...terms, allows, format, patch, owners: controlOf(head).owners, createdMs };
 }
 
 /**
@@ -82,8 +82,8 @@ export function orderGroup(
   { job, table }: GroupTask,
 ): void {
   mark('Z64');
-  const { cursor, rules, price, timeMs } = ledger;
-  const head = tableStore(cursor).head(table).get()!;
+  const { cursor, rules } = ledger;
+  const head = tableStore(cursor).head(table).existing();
   const store = orderStore(cursor, table);
   const next = nextOrders(store);
   const refused = next.filter((order) => orderFault(head, order) !== null);
@@ -96,32 +96,24 @@ export function orderGroup(
     leaveRun(ledger, table);
     return;
   }
-  const { root, version, adversary, createdMs } = head;
+  const { adversary } = head;
   const lossExponent = turnLossExponent(head, block.height);
   const { perLane } = planOf(
     { lossExponent, adversary, tier: 'ledger', subtasks: 1 },
     rules.seats.length,
     0,
   );
+  const terms = termsOf(ledger, table, head, perLane);
   store.group().set({
-    terms: {
-      table,
-      root,
-      version,
-      timeMs,
-      price,
-      rate: price * BigInt(perLane),
-      room: roomFor(ledger, head),
-      ...(rules.features.largeOrders && { format: formatOfSize(head), patch: head.patch ?? null }),
-      ...(createdMs !== undefined && { owners: controlOf(head).owners, createdMs }),
-    },
+    terms,
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
     isHeld: false,
     isCanceled: false,
     result: null,
     earners: [],
   });
-  const slowItemMs = timeFor(ledger, chosen, job.slowItemMs);
+  const ordersMs = batchMs * groupRules[terms.allows].timeUnits(chosen);
+  const slowItemMs = Math.min(job.slowItemMs + ordersMs, slowItemMsMax);
   cursor.events.push({ kind: 'group-job', table, job: jobId(job) });
   openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
 }
@@ -144,25 +136,19 @@ export function noteVoters(
   const voters = new Set(lane.slots.filter(isVote).map(({ seat }) => seat));
   const place = orderStore(cursor, table).group();
   if (2 * voters.size > tableHolders(record, rules)[0]!.length)
-    place.set({ ...place.get()!, isHeld: true });
+    place.set({ ...place.existing(), isHeld: true });
 }
 
 /** Charged when the job ends, even if the orders then wait for the holders. */
 export function groupWeight({ cursor }: TaskLedger, { table }: GroupTask): number {
-  return endWeight * orderStore(cursor, table).group().get()!.orders.length;
+  return endWeight * orderStore(cursor, table).group().existing().orders.length;
 }
 
-/** The format of a result allows more than a group of rules 5 can return. */
-function fitsGroup(result: GroupResult, { terms: { format }, orders }: RunningGroup): boolean {
-  const isSmall = ({ growth, messages, refused, outcomes }: OrderResult): boolean =>
-    growth <= orderGrowthMax &&
-    Math.max(messages, refused) <= orderMessageCountMax &&
-    outcomes === undefined;
-  const fitsRules5 = result.log.bytes <= logBytesMax.plain && result.results.every(isSmall);
+function fitsGroup(result: GroupResult, { terms, orders }: RunningGroup): boolean {
   return (
     result.results.length <= orders.length &&
-    hasFormat(result, format === 2 ? 2 : 1) &&
-    (format !== undefined || fitsRules5)
+    hasFormat(result, terms.format) &&
+    groupRules[terms.allows].allowsResult(result)
   );
 }
 
@@ -175,18 +161,18 @@ export function afterGroup(
 ): void {
   mark('Z68');
   const store = orderStore(ledger.cursor, table);
-  const group = store.group().get()!;
+  const group = store.group().existing();
   const result = value && tryDecode(groupResultCodec, value);
   if (result === null || !fitsGroup(result, group)) {
     failRun(ledger, table, 'TABLE_DAMAGED');
     return;
   }
-  store.group().set({ ...group, result, earners: ledger.earners(jobId(job)).get()! });
+  store.group().set({ ...group, result, earners: ledger.earners(jobId(job)).existing() });
   const isSameSeats = sameBytes(
     ledger.cursor.job(jobId(job))!.plan!.seatSetHash,
     ledger.rules.seatSet,
   );
-  if (tableStore(ledger.cursor).head(table).get()!.isDeleted)
+  if (tableStore(ledger.cursor).head(table).existing().isDeleted)
     failRun(ledger, table, 'TABLE_DELETED');
   else if (group.isCanceled) failRun(ledger, table, 'TABLE_CANCELLED');
   else if (result.results.every(({ failure }) => failure !== null))

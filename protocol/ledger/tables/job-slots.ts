@@ -24,13 +24,13 @@ export function askForPlace(ledger: TaskLedger, task: Uint8Array): void {
 /** Removes a task that held a slot, and gives the slot to the task that has waited longest. */
 export function dropTask(ledger: TaskLedger, task: Uint8Array): void {
   const { places, waiting } = tableStore(ledger.cursor);
-  const { taken, head, tail } = places().get()!;
+  const { taken, head, tail } = places().existing();
   ledger.task(task).set(null);
   if (head === tail) {
     places().set(taken > 1 ? { taken: taken - 1, head: 0, tail: 0 } : null);
     return;
   }
-  enqueue(ledger, waiting(head).get()!);
+  enqueue(ledger, waiting(head).existing());
   waiting(head).set(null);
   places().set({ taken, head: head + 1, tail });
 }

@@ -3,6 +3,7 @@
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { jobId } from '../../job/job.ts';
+import { gatherTermsOf } from '../../table/encoding/change.ts';
 import { orderFuelMax } from '../../table/encoding/orders.ts';
 import { roundCountMax, type TableSize } from '../../table/encoding/rounds.ts';
 import { tableFailure } from '../../table/failure.ts';
@@ -14,15 +15,9 @@ import { endGroup } from './order-outcomes.ts';
 import { countOwn, readyOrders, releaseOrders } from './order-queue.ts';
 import { groupWriter, isGroup, orderStore } from './order-store.ts';
 import { isOwner, useApprovals } from './owners.ts';
-import { advanceHead, newRun, type UnstagedRun, writeRecord } from './records.ts';
-import {
-  type TableHead,
-  type TableRun,
-  type TransitionRecord,
-  type TransitionRequest,
-  tableStore,
-} from './store.ts';
-import { gatherTask, groupTask, trieTerms } from './task.ts';
+import { advanceHead, newRun, type RunOutcome, type UnstagedRun, writeRecord } from './records.ts';
+import { type TableHead, type TableRun, type TransitionRequest, tableStore } from './store.ts';
+import { gatherTask, groupTask } from './task.ts';
 
 export function mayWrite(
   head: TableHead,
@@ -66,7 +61,7 @@ export function beginNext(ledger: TaskLedger, table: Uint8Array, followsGroup = 
 
 function beginGroup(ledger: TaskLedger, table: Uint8Array): void {
   mark('Z63');
-  const head = tableStore(ledger.cursor).head(table).get()!;
+  const head = tableStore(ledger.cursor).head(table).existing();
   const run = newRun(ledger, {
     writer: groupWriter,
     tag: 0n,
@@ -92,13 +87,13 @@ function beginBatch(
   mark('Z37');
   store.queue(table).set(rest.length > 0 ? rest : null);
   releaseOrders(orderStore(ledger.cursor, table), request.writer, 0);
-  const head = store.head(table).get()!;
+  const head = store.head(table).existing();
   const input = {
     root: head.root,
     batch: request.batch,
     isEach: request.each !== null,
     values: [],
-    ...trieTerms(head, request),
+    ...gatherTermsOf(head, request),
   };
   goOn(
     ledger,
@@ -119,27 +114,18 @@ export function goOn(ledger: TaskLedger, run: UnstagedRun, size: TableSize, task
 }
 
 /** Ends the current run. A job that it has already ordered keeps running, and its result is ignored. */
-export function endRun(
-  ledger: TaskLedger,
-  table: Uint8Array,
-  outcome: TransitionRecord['outcome'],
-): void {
-  const run = tableStore(ledger.cursor).run(table).get()!;
+export function endRun(ledger: TaskLedger, table: Uint8Array, outcome: RunOutcome): void {
+  const run = tableStore(ledger.cursor).run(table).existing();
   if (!isGroup(run)) endBatch(ledger, table, run, outcome);
   else if (outcome.kind === 'done' || !splitGroup(ledger, table, outcome.failure))
     endGroup(ledger, table, run, outcome);
   leaveRun(ledger, table);
 }
 
-function endBatch(
-  ledger: TaskLedger,
-  table: Uint8Array,
-  run: TableRun,
-  outcome: TransitionRecord['outcome'],
-): void {
+function endBatch(ledger: TaskLedger, table: Uint8Array, run: TableRun, outcome: RunOutcome): void {
   writeRecord(ledger, table, run, outcome);
   if (outcome.kind !== 'done') return;
-  const head = tableStore(ledger.cursor).head(table).get()!;
+  const head = tableStore(ledger.cursor).head(table).existing();
   if (run.isEdit) useApprovals(ledger, head, { ...run, kind: 'apply', table });
   const deposit = tableDepositOf(outcome, ledger.price);
   // A refund goes to the owner; otherwise one writer could take what another has deposited.
@@ -155,7 +141,7 @@ function endBatch(
 /** Removes the current run, and begins the next one. */
 export function leaveRun(ledger: TaskLedger, table: Uint8Array): void {
   const place = tableStore(ledger.cursor).run(table);
-  const followsGroup = isGroup(place.get()!);
+  const followsGroup = isGroup(place.existing());
   place.set(null);
   beginNext(ledger, table, followsGroup);
 }

@@ -9,6 +9,7 @@ import {
   notSmallCode,
   type OrderResult,
   orderCharges,
+  outcomesRootOf,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
 import { tableFailure } from '../../table/failure.ts';
@@ -24,25 +25,29 @@ import {
   type RunningGroup,
   waitingOrder,
 } from './order-store.ts';
-import { advanceHead, nextRecord, type UnstagedRun, writeRecord } from './records.ts';
+import {
+  advanceHead,
+  nextRecord,
+  type RunOutcome,
+  type UnstagedRun,
+  writeRecord,
+} from './records.ts';
 import { type TableRun, type TransitionRecord, tableStore } from './store.ts';
 
 /** The fee for storing an outcome, in units of price. */
 export const orderFeePrices = 4n;
 /** A large order also pays for the bytes that wait in the state. @see spec/protocol/orders.md Z120 */
 export function orderFee(
-  { lines, fuelMax }: Pick<TableOrder, 'lines' | 'fuelMax'>,
+  { lines, size }: Pick<TableOrder, 'lines' | 'size'>,
   price: bigint,
 ): bigint {
-  if (fuelMax === undefined) return orderFeePrices * price;
+  if (size === 'small') return orderFeePrices * price;
   mark('Z120');
   return price * (orderFeePrices + BigInt(lines.length >> 10));
 }
 
 /** A new outcome displaces neither the last outcomes of its writer, nor any recent one. */
 export const keptOutcomes = { count: 64, ms: 600_000 };
-
-type Outcome = TransitionRecord['outcome'];
 
 /** What an order pays for its work. */
 function workCharge({ terms }: RunningGroup, order: TableOrder, result: OrderResult): bigint {
@@ -68,25 +73,27 @@ function asRun(order: TableOrder, timeMs: number, result?: OrderResult): Unstage
   };
 }
 
+/** What the outcome of an order says about its kind. */
+function keptTerms(order: TableOrder, outcomes: Uint8Array | null) {
+  if (order.size === 'small') return { size: order.size, entry: order.entry };
+  const { size, entry, fuelMax } = order;
+  return entry === 'step' ? { size, entry, fuelMax } : { size, entry, fuelMax, outcomes };
+}
+
 /** @see spec/protocol/orders.md Z72, Z73 */
 function writeOutcome(
   ledger: TaskLedger,
   table: Uint8Array,
   order: TableOrder,
-  ended: Omit<EndedOrder, 'kind' | 'outcomes'>,
+  ended: Pick<EndedOrder, 'record' | 'place' | 'count' | 'log' | 'cost'>,
   outcomes: Uint8Array | null = null,
 ): void {
   mark('Z72');
   const { cursor, timeMs } = ledger;
-  const { writer, tag, budget, fuelMax, entry } = order;
+  const { writer, tag, budget } = order;
   const { fee, work, deposit, refund } = ended.cost;
   const store = orderStore(cursor, table);
-  store.order(order).set({
-    kind: 'ended',
-    ...ended,
-    ...(fuelMax !== undefined && { fuelMax }),
-    ...(entry !== undefined && { outcomes }),
-  });
+  store.order(order).set({ kind: 'ended', ...ended, ...keptTerms(order, outcomes) });
   ledger.credit(writer, budget - work - deposit);
   cursor.events.push({
     kind: 'order-ended',
@@ -116,7 +123,7 @@ export function removeOutcomes(
 ): KeptOutcomes {
   let { first, removedMs } = kept;
   for (; first < Math.min(kept.first + count, kept.next); first++) {
-    const oldest = store.outcome(writer, first).get()!;
+    const oldest = store.outcome(writer, first).existing();
     if (oldest.endedMs > untilMs) break;
     mark('Z73');
     store.outcome(writer, first).set(null);
@@ -171,7 +178,7 @@ export function endGroup(
   ledger: TaskLedger,
   table: Uint8Array,
   run: TableRun,
-  outcome: Outcome,
+  outcome: RunOutcome,
 ): void {
   mark('Z71');
   const store = orderStore(ledger.cursor, table);
@@ -181,7 +188,7 @@ export function endGroup(
     terms: { timeMs },
     result,
   } = group;
-  const head = tableStore(ledger.cursor).head(table).get()!;
+  const head = tableStore(ledger.cursor).head(table).existing();
   const orders = group.orders
     .slice(0, result?.results.length)
     .map((name) => waitingOrder(store, name));
@@ -195,10 +202,11 @@ export function endGroup(
   const shares = depositShares(group, orders, increase);
   // An order may have failed only because of an earlier one, which the failure of the group undoes.
   const isUndone = outcome.kind === 'failed' && outcome.failure.code !== noSuccessCode;
+  const endOf = (own: OrderResult | undefined): RunOutcome =>
+    own?.failure && !isUndone ? { kind: 'failed', failure: own.failure } : outcome;
   const records = orders.map((order, place) => {
     const own = result?.results[place];
-    const end: Outcome =
-      own?.failure && !isUndone ? { kind: 'failed', failure: own.failure } : outcome;
+    const end = endOf(own);
     const record = nextRecord(ledger, table, asRun(order, timeMs, own), end);
     const cost = {
       fee: orderFee(order, ledger.price),
@@ -206,12 +214,12 @@ export function endGroup(
       deposit: shares[place]!,
       refund: count === 1 && sameBytes(order.writer, head.owner) ? freed : 0n,
     };
-    const outcomes = end.kind === 'done' ? own?.outcomes : null;
+    const outcomes = end.kind === 'done' ? outcomesRootOf(own) : null;
     writeOutcome(ledger, table, order, { record, place, count, log, cost }, outcomes);
     return record;
   });
-  const first = records[0]!.outcome;
-  const isLarge = orders[0]!.fuelMax !== undefined;
+  const first = endOf(result?.results[0]);
+  const isLarge = orders[0]!.size === 'large';
   if (isLarge) mark('Z123');
   const hasRecord = count > 1 || first.kind === 'done' || first.failure.code !== notSmallCode;
   if (hasRecord && (count > 1 || isLarge))

@@ -16,7 +16,7 @@ const reservedCount = 512;
 export function queuedOrders(store: OrderStore): readonly QueuedOrder[] {
   const names: QueuedOrder[] = [];
   const count = store.count().get() ?? 0;
-  for (let page = 0; names.length < count; page++) names.push(...store.page(page).get()!);
+  for (let page = 0; names.length < count; page++) names.push(...store.page(page).existing());
   return names;
 }
 
@@ -54,7 +54,7 @@ export function releaseOrders(store: OrderStore, writer: Uint8Array, rank: numbe
     order.ahead > rank && sameBytes(order.writer, writer);
   const count = store.count().get() ?? 0;
   for (let page = 0; page * orderPageCount < count; page++) {
-    const orders = store.page(page).get()!;
+    const orders = store.page(page).existing();
     if (orders.some(isBehind))
       store
         .page(page)

@@ -4,10 +4,10 @@ import { assert } from '../../assert.ts';
 import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
+import { layouts, variant } from '../../codec/layouts.ts';
 import {
   bool,
   extendedEither,
-  extendedTwice,
   list,
   nullable,
   type ShapeOf,
@@ -47,29 +47,32 @@ export function isGroup({ writer }: { readonly writer: Uint8Array }): boolean {
   return sameBytes(writer, groupWriter);
 }
 
-const orderEntryShape = union({
-  waiting: struct({ order: orderShape }),
-  ended: extendedTwice(
-    {
-      /** The order as a transition. Its number, versions and roots are those of its whole group. */
-      record: transitionShape,
-      /** Its index among the `count` orders of the group. */
-      place: uint(groupOrderCountMax - 1),
-      count: uint(groupOrderCountMax, 1),
-      /** Null if the order did not run. */
-      log: nullable(logNameShape),
-      /** What the writer paid. `refund` is the deposit that a single order of the owner has freed. */
-      cost: struct({
-        fee: tokensShape,
-        work: tokensShape,
-        deposit: tokensShape,
-        refund: tokensShape,
-      }),
-    },
-    largeOrderField,
-    outcomesField,
-  ),
-});
+const endedFields = {
+  /** The order as a transition. Its number, versions and roots are those of its whole group. */
+  record: transitionShape,
+  /** Its index among the `count` orders of the group. */
+  place: uint(groupOrderCountMax - 1),
+  count: uint(groupOrderCountMax, 1),
+  /** Null if the order did not run. */
+  log: nullable(logNameShape),
+  /** What the writer paid. `refund` is the deposit that a single order of the owner has freed. */
+  cost: struct({
+    fee: tokensShape,
+    work: tokensShape,
+    deposit: tokensShape,
+    refund: tokensShape,
+  }),
+};
+/** The tags are those that the order had while it was waiting. */
+const endedShape = layouts(
+  variant(struct(endedFields), { size: 'small', entry: 'step' }),
+  variant(struct({ ...endedFields, ...largeOrderField }), { size: 'large', entry: 'step' }),
+  variant(struct({ ...endedFields, ...largeOrderField, ...outcomesField }), {
+    size: 'large',
+    entry: 'transact',
+  }),
+);
+const orderEntryShape = union({ waiting: struct({ order: orderShape }), ended: endedShape });
 export type OrderEntry = ShapeOf<typeof orderEntryShape>;
 export type EndedOrder = Extract<OrderEntry, { kind: 'ended' }>;
 export const orderEntryCodec: Codec<OrderEntry> = /* @__PURE__ */ codec(
@@ -177,6 +180,6 @@ export function waitingOrder(store: OrderStore, name: OrderName): TableOrder {
 /** What the seats of a table's running group compute. */
 export function groupLogOf(cursor: StateCursor, table: Uint8Array): GroupLog {
   const store = orderStore(cursor, table);
-  const { terms, orders } = store.group().get()!;
+  const { terms, orders } = store.group().existing();
   return { terms, orders: orders.map((name) => waitingOrder(store, name)) };
 }

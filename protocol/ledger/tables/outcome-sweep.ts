@@ -54,7 +54,7 @@ function removeUnder(
   const name = readKeptKey(key);
   if (name === null) return 0;
   const store = orderStore(cursor, name.table);
-  const before = store.kept(name.writer).get()!;
+  const before = store.kept(name.writer).existing();
   const after = removeOutcomes(store, name.writer, before, limit);
   // The entry stays even without outcomes, because its absence tells a client that none was ever removed.
   if (after.first > before.first) store.kept(name.writer).set(after);

@@ -18,7 +18,6 @@ import {
   type TableChangeOf,
   tableChangeShape,
 } from '../../table/encoding/change.ts';
-import { formatOfSize } from '../../table/encoding/rounds.ts';
 import { logAdmin } from '../events.ts';
 import type { StateCursor } from '../state.ts';
 import type { TaskLedger } from '../tasks/store.ts';
@@ -89,7 +88,7 @@ export function bulkFault(
 }
 
 export function conversionFault(head: TableHead, request: TransitionRequest): string | null {
-  return isConversion(request) && formatOfSize(head) === 2 ? code('Z113', 'TABLE_CONVERTED') : null;
+  return isConversion(request) && head.format === 2 ? code('Z113', 'TABLE_CONVERTED') : null;
 }
 
 /** Identifies everything that `configure` can replace. @see spec/protocol/table.md Z166 */

@@ -1,11 +1,12 @@
 /** Writes the records of transitions, and the heads of the versions that they make. */
 
-import { mark } from '../../assert.ts';
-import type { TableSize } from '../../table/encoding/rounds.ts';
+import { assert, mark } from '../../assert.ts';
+import type { TableOutcomeSize } from '../../table/encoding/rounds.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { resize, sizeOf } from './deposit.ts';
 import { advanceEras } from './eras.ts';
 import {
+  type TableHead,
   type TableRun,
   type TransitionRecord,
   type TransitionRequest,
@@ -13,6 +14,11 @@ import {
 } from './store.ts';
 
 export type UnstagedRun = Omit<TableRun, 'stage'>;
+
+/** How a run ends. A record keeps only the size of a new version, and the head also gets its patch. */
+export type RunOutcome =
+  | ({ readonly kind: 'done' } & TableOutcomeSize)
+  | Extract<TransitionRecord['outcome'], { kind: 'failed' }>;
 
 export function newRun({ timeMs }: TaskLedger, request: TransitionRequest): UnstagedRun {
   return { ...request, timeMs, round: 0, messages: 0, refusals: null, refused: 0 };
@@ -23,9 +29,9 @@ export function nextRecord(
   ledger: TaskLedger,
   table: Uint8Array,
   run: UnstagedRun,
-  outcome: TransitionRecord['outcome'],
+  outcome: RunOutcome,
 ): TransitionRecord {
-  const head = tableStore(ledger.cursor).head(table).get()!;
+  const head = tableStore(ledger.cursor).head(table).existing();
   const { owner, name, lossExponent, adversary, version, root, transitions: number } = head;
   const { writer, tag, batch, each, isEdit, fuel, rounds, program, timeMs } = run;
   const { round, messages, refusals, refused } = run;
@@ -50,7 +56,7 @@ export function nextRecord(
     refused,
     version,
     root,
-    outcome,
+    outcome: outcome.kind === 'done' ? { kind: 'done', ...sizeOf(outcome) } : outcome,
     endedHeight: ledger.height,
     ...(head.control && { control: head.control }),
   };
@@ -61,11 +67,11 @@ export function writeRecord(
   ledger: TaskLedger,
   table: Uint8Array,
   run: UnstagedRun,
-  outcome: TransitionRecord['outcome'],
+  outcome: RunOutcome,
 ): void {
   mark('Z45');
   const store = tableStore(ledger.cursor);
-  const head = store.head(table).get()!;
+  const head = store.head(table).existing();
   const record = nextRecord(ledger, table, run, outcome);
   const { number, writer, tag } = record;
   if (ledger.rules.features.sharedTables) advanceEras(ledger.cursor, table, record);
@@ -79,11 +85,22 @@ export function writeRecord(
 export function advanceHead(
   ledger: TaskLedger,
   table: Uint8Array,
-  size: TableSize,
+  size: TableOutcomeSize,
   deposit: bigint,
 ): void {
   const place = tableStore(ledger.cursor).head(table);
-  const head = place.get()!;
+  const head = place.existing();
   resize(ledger, head, size);
-  place.set({ ...head, ...sizeOf(size), deposit, version: head.version + 1 });
+  place.set({ ...headAt(head, size, ledger.timeMs), deposit, version: head.version + 1 });
+}
+
+/** A version without a patch has the root of the one before it, whose patch therefore stays. */
+function headAt(head: TableHead, size: TableOutcomeSize, timeMs: number): TableHead {
+  if (size.format === 1) {
+    assert(head.format === 1, 'no run converts a table back to format 1');
+    return { ...head, ...sizeOf(size) };
+  }
+  const converted = { format: 2, separator: null, patch: null, createdMs: timeMs } as const;
+  const before = head.format === 2 ? head : { ...head, ...converted };
+  return { ...before, ...sizeOf(size), patch: size.patch ?? before.patch };
 }

@@ -8,7 +8,7 @@ import { gather, stepParts } from '../../table/format.ts';
 import { runGroup } from '../../table/group.ts';
 import type { TableWork } from '../../table/host.ts';
 import { unlessFailed } from '../../table/host.ts';
-import { type PageLimits, pageLimits } from '../../table/legacy/page.ts';
+import type { PageLimits } from '../../table/legacy/page.ts';
 import type { StateCursor } from '../state.ts';
 import type { GroupTask, TableTask } from '../tasks/store.ts';
 import { groupLogOf } from './order-store.ts';
@@ -32,7 +32,7 @@ export function laneTaskOf(cursor: StateCursor, task: TableTask): TableLaneTask 
 export function* runTableLane(
   task: TableLaneTask,
   { lane, lanes }: { readonly lane: number; readonly lanes: number },
-  limits: PageLimits = pageLimits,
+  limits?: PageLimits,
   onPart?: () => void,
 ): TableWork<TableLaneResult> {
   mark('Z47');

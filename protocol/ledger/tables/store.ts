@@ -1,13 +1,15 @@
 /** What the state stores about tables, and under which keys. */
+
 import { concatBytes, utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
+import { layouts, variant } from '../../codec/layouts.ts';
 import {
   bool,
   extended,
-  extendedEither,
   list,
   nullable,
+  omittingNull,
   type ShapeOf,
   struct,
   uint,
@@ -26,10 +28,12 @@ import {
 import {
   cidShape,
   countShape,
+  type InFormat,
   patchField,
   roundCountMax,
   tableFailureShape,
   tableSizeFields,
+  withPatchOfFormat,
 } from '../../table/encoding/rounds.ts';
 import { separatorShape } from '../../table/trie/path.ts';
 import type { StateCursor } from '../state.ts';
@@ -60,15 +64,35 @@ const headFields = {
   transitions: countShape,
   isDeleted: bool,
 };
-/** Only a table of format 2 has the last fields. `createdMs` is the time of its creation or conversion. */
-const headShape = extendedEither(
-  headFields,
-  { control: controlShape },
-  { separator: separatorShape, ...patchField, createdMs: uint(timeMsMax) },
+const trieHeadShape = struct({
+  ...headFields,
+  control: nullable(controlShape),
+  separator: separatorShape,
+  ...patchField,
+  /** The time of the table's creation or conversion. */
+  createdMs: uint(timeMsMax),
+});
+const headShape = layouts(
+  variant(extended(headFields, { control: controlShape }), { format: 1 }),
+  variant(omittingNull(trieHeadShape, 'control'), { format: 2 }),
 );
 /** Everything that a reader must know about a table to verify its rows. */
 export type TableHead = ShapeOf<typeof headShape>;
 export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
+
+export type TrieHead = InFormat<TableHead, 2>;
+
+/** The fields that the heads of all formats have. */
+export function commonHeadFields(head: TableHead): Omit<TableHead, 'format'> {
+  if (head.format === 1) return head;
+  const { separator: _separator, patch: _patch, createdMs: _time, ...common } = head;
+  return common;
+}
+
+/** The separator that groups a table's keys. Format 1 has none. */
+export function separatorOf(head: TableHead): string | null {
+  return head.format === 2 ? head.separator : null;
+}
 
 const requestFields = { writer: addressShape, ...transitionRequestFields };
 const requestShape = struct(requestFields);
@@ -92,16 +116,13 @@ const runShape = struct({
     /** The current task, and the table as the last gather left it. */
     computing: struct({ job: addressShape, ...tableSizeFields }),
     /** The new version, and the keys of the seats that have stored their share of it. */
-    storing: extended(
-      {
-        ...tableSizeFields,
-        stored: list(addressShape, seatCountMax),
-        /** The digest of the seat set under which they confirmed it. */
-        seatSet: addressShape,
-        untilMs: uint(timeMsMax),
-      },
-      patchField,
-    ),
+    storing: withPatchOfFormat({
+      ...tableSizeFields,
+      stored: list(addressShape, seatCountMax),
+      /** The digest of the seat set under which they confirmed it. */
+      seatSet: addressShape,
+      untilMs: uint(timeMsMax),
+    }),
   }),
 });
 /** The transition in progress. `budget` is the remaining budget. */

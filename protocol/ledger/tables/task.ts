@@ -5,22 +5,22 @@ import { minBigInt } from '../../big-integers.ts';
 import type { Job } from '../../job/job.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { batchFuelMax, fuelMax, slowItemMsMax, tableRewriterVersion } from '../../params.ts';
-import { isConversion } from '../../table/encoding/change.ts';
-import { groupLimits, largeGroupLimits } from '../../table/encoding/orders.ts';
+import type { GroupTerms } from '../../table/encoding/orders.ts';
 import {
   callBaseFuel,
-  formatOfSize,
   type Gathered,
   type GatherInput,
   listEntryCost,
   pageCountMax,
   partCountMax,
   roundBytesMax,
+  roundTermsOf,
 } from '../../table/encoding/rounds.ts';
 import { byteFuel } from '../../table/limits.ts';
+import { groupRules } from '../../table/terms.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, taskJob } from '../tasks/task.ts';
-import type { TableHead, TableRun, TransitionRequest } from './store.ts';
+import type { TableHead, TableRun } from './store.ts';
 
 /** The placeholder program id for jobs that run no program. */
 const noProgram = blobCid(new Uint8Array(0));
@@ -48,22 +48,6 @@ function tableJob(
     slowItemMs,
     fee: ledger.price,
   });
-}
-
-type BulkRequest = Pick<TransitionRequest, 'batch' | 'each' | 'isEdit' | 'fuel'>;
-
-/** The format of the version that a bulk batch makes. */
-export function formatAfter(head: TableHead, request: BulkRequest): 1 | 2 {
-  return isConversion(request) ? 2 : formatOfSize(head);
-}
-
-/** The further input of each gather of a transition that makes format 2. */
-export function trieTerms(
-  head: TableHead,
-  request: BulkRequest,
-): Pick<GatherInput, 'fuel' | 'patch'> {
-  if (formatAfter(head, request) === 1) return {};
-  return { fuel: request.isEdit ? 0n : request.fuel, patch: head.patch ?? null };
 }
 
 /**
@@ -99,19 +83,24 @@ export function stepTask(
   gathered: Extract<Gathered, { kind: 'done' }>,
 ): Extract<TableTask, { kind: 'step' }> {
   mark('Z39');
-  const { parts, messages, partBytes, root } = gathered;
+  const { parts, messages, partBytes } = gathered;
   const allowed = (isEdit ? byteFuel * BigInt(each?.length ?? 0) : fuel) * BigInt(messages);
   const share = (allowed + 2n * byteFuel * BigInt(partBytes)) / BigInt(parts.length);
   const fuelItem = minBigInt(2n * callBaseFuel + share, fuelMax / BigInt(partCountMax));
   const own = { program: program ?? noProgram, subtasks: parts.length, fuelItem };
   const job = tableJob(ledger, head, own, { bytes: partBytes, fuel: allowed });
   const input = { table, writer, timeMs, round, each: round === 1 ? each : null, isEdit, fuel };
-  const trie = formatOfSize(gathered) === 2 && { root };
-  return { kind: 'step', job, table, input: { ...input, ...trie }, parts };
+  return { kind: 'step', job, table, input: { ...input, ...roundTermsOf(gathered) }, parts };
+}
+
+/** The most capable kind of order that a group on this table can run. */
+export function allowedOrders({ rules }: TaskLedger, { format }: TableHead): GroupTerms['allows'] {
+  if (!rules.features.largeOrders) return 'small';
+  return format === 1 ? 'large' : 'transactions';
 }
 
 export function groupTask(ledger: TaskLedger, table: Uint8Array, head: TableHead): TableTask {
-  const { fuel } = ledger.rules.features.largeOrders ? largeGroupLimits : groupLimits;
+  const { fuel } = groupRules[allowedOrders(ledger, head)].limits;
   const own = { program: head.program ?? noProgram, subtasks: 1, fuelItem: 2n * fuel };
   const job = tableJob(ledger, head, own, { bytes: listEntryCost * head.pages, fuel: 0n });
   return { kind: 'group', job: { ...job, fee: 0n }, table };

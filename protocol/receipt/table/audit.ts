@@ -22,6 +22,7 @@
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
+import type { OmitEach } from '../../codec/layouts.ts';
 import { type EndedOrder, orderEntryCodec, orderKeys } from '../../ledger/tables/order-store.ts';
 import {
   type TableHead,
@@ -32,6 +33,7 @@ import {
 } from '../../ledger/tables/store.ts';
 import { tableAddress } from '../../table/encoding/change.ts';
 import { formatOf } from '../../table/encoding/format.ts';
+import { outcomesRootOf } from '../../table/encoding/orders.ts';
 import { frontVersion } from '../magic.ts';
 import {
   auditStateProof,
@@ -82,7 +84,7 @@ export type TableFinding = Omit<StateFinding, 'check'> & {
 };
 
 /** An order's place in its group, the group's log, and what the order cost. */
-export type ProvedOrder = Omit<EndedOrder, 'kind' | 'record'>;
+export type ProvedOrder = OmitEach<EndedOrder, 'kind' | 'record'>;
 
 /** What a file proves about a table. It says nothing about later blocks. */
 export type ProvedOfTable = { readonly table: Uint8Array } & (
@@ -229,7 +231,9 @@ function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOf
   const { kind: _, record, ...order } = entry;
   const table = tableAddress(network, record.owner, record.name);
   if (!sameBytes(key, orderKeys.order(table, record))) return other;
-  const done = order.outcomes ? 'ran its transactions, each with its own outcome' : 'was applied';
+  const done = outcomesRootOf(order)
+    ? 'ran its transactions, each with its own outcome'
+    : 'was applied';
   const end = record.outcome.kind === 'done' ? done : 'failed, so it had no effect';
   return holds(`${orderText(record, order)} ${end}`, { kind: 'transition', table, record, order });
 }
@@ -240,7 +244,7 @@ function checkMessage(
   trace: ProofTrace | undefined,
 ): CheckOutcome<ProvedOfTable> {
   mark('Z144');
-  if (record.outcome.kind !== 'done' || !order?.outcomes)
+  if (record.outcome.kind !== 'done' || order?.entry !== 'transact' || order.outcomes === null)
     return fails('AUDIT_OUTCOME', 'the order is not a successful order of transactions');
   const { value, ...outcome } = checkOutcome(order.outcomes, record.messages, about, trace);
   return { ...outcome, value: value && { kind: 'outcome', table, record, order, ...value } };

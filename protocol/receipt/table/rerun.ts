@@ -1,7 +1,9 @@
 /** Runs a proved transition, group or order again, and compares the result with its record. */
+
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
+import type { OmitEach } from '../../codec/layouts.ts';
 import { isGroup } from '../../ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../ledger/tables/store.ts';
 import { blobCid } from '../../merkle/blob.ts';
@@ -13,6 +15,8 @@ import {
   groupLogCodec,
   noSuccessCode,
   orderBytesMax,
+  orderLimitsOf,
+  outcomesRootOf,
 } from '../../table/encoding/orders.ts';
 import { tableBytesMax } from '../../table/encoding/rounds.ts';
 import { type TableFailure, tableFailure } from '../../table/failure.ts';
@@ -33,7 +37,7 @@ export type RecordedRun = {
 };
 
 function needsLog({ record, order }: RecordedRun): boolean {
-  return isGroup(record) || (order?.count ?? 1) > 1 || order?.fuelMax !== undefined;
+  return isGroup(record) || (order?.count ?? 1) > 1 || order?.size === 'large';
 }
 
 /** The batch or the log that a rerun starts from. */
@@ -61,10 +65,14 @@ export function* rerunRecord(
 
 /** A single order needs no log: prices and room can only cause failures that are not rerun. */
 export function loneOrderLog({ table, record }: RecordedRun, lines: Uint8Array): GroupLog {
-  const trie = formatOf(record) === 2 && { format: 2, patch: null };
+  const free = { ...record, table, rate: 0n, price: 0n, room: tableBytesMax, patch: null };
+  const order = { ...record, lines, program: record.program!, expected: null, budget: 0n };
   return {
-    terms: { ...record, table, rate: 0n, price: 0n, room: tableBytesMax, ...trie },
-    orders: [{ ...record, lines, program: record.program!, expected: null, budget: 0n }],
+    terms:
+      formatOf(record) === 2
+        ? { ...free, allows: 'large', format: 2 }
+        : { ...free, allows: 'small', format: 1 },
+    orders: [{ ...order, size: 'small', entry: 'step' }],
   };
 }
 
@@ -99,12 +107,9 @@ function* rerunGroup(
       'AUDIT_REEXECUTION',
       `the group runs ${length} orders, but the receipt says ${order.count}`,
     );
-  const root = order && result.results[order.place]!.outcomes;
-  if (
-    record.outcome.kind === 'done' &&
-    root &&
-    !(order.outcomes && sameBytes(root, order.outcomes))
-  )
+  const root = order && outcomesRootOf(result.results[order.place]);
+  const recorded = outcomesRootOf(order);
+  if (record.outcome.kind === 'done' && root && !(recorded && sameBytes(root, recorded)))
     return fails(
       'AUDIT_REEXECUTION',
       'running the order again gives other outcomes than its receipt',
@@ -115,7 +120,7 @@ function* rerunGroup(
 /** Whether the transactions of a rerun have the outcomes that are in the log, whose id is `cid`. */
 export function hasLoggedOutcomes(result: GroupResult, log: GroupLog, cid: Uint8Array): boolean {
   const hasTransactions =
-    log.outcomes !== undefined || result.results.some(({ outcomes }) => outcomes);
+    log.outcomes !== undefined || result.results.some((one) => outcomesRootOf(one));
   return !hasTransactions || sameBytes(result.log.cid, cid);
 }
 
@@ -132,8 +137,9 @@ function fitsRecord({ terms, orders }: GroupLog, { table, record, order }: Recor
     own?.tag === record.tag &&
     own.fuel === record.fuel &&
     own.rounds === record.rounds &&
-    own.fuelMax === order.fuelMax &&
-    (own.entry === undefined) === (order.outcomes === undefined) &&
+    own.size === order.size &&
+    orderLimitsOf(own).fuel === orderLimitsOf(order).fuel &&
+    own.entry === order.entry &&
     sameBytes(own.writer, record.writer) &&
     sameBytes(blobCid(own.lines), record.batch!.cid)
   );
@@ -169,7 +175,7 @@ function compare(record: TransitionRecord, end: TransitionEnd, what: string): Ch
       );
 }
 
-function endText(end: TransitionEnd): string {
+function endText(end: OmitEach<TransitionEnd, 'format' | 'patch'>): string {
   if ('failure' in end) {
     const { code, detail, key, line } = end.failure;
     return `the failure ${code} ${JSON.stringify({ detail, key, line })}`;

@@ -6,7 +6,6 @@ import {
   bool,
   extended,
   extendedEither,
-  extendedTwice,
   fixedBytes,
   list,
   nullable,
@@ -19,13 +18,18 @@ import {
 import { hash } from '../../crypto/hash.ts';
 import { adversaryWords } from '../../job/job.ts';
 import { digestBytes, lossExponentMax } from '../../params.ts';
+import type { RulesFeatures } from '../../versions.ts';
 import { separatorShape } from '../trie/path.ts';
+import type { TableFormat } from './format.ts';
 import {
   batchTagShape,
   entryField,
   largeOrderField,
+  type OrderSize,
+  orderBytesMax,
   orderFields,
   ownerCountMax,
+  type TableOrder,
 } from './orders.ts';
 import {
   cidShape,
@@ -96,6 +100,7 @@ export const transitionRequestFields = {
   budget: tokensShape,
 };
 
+/** Users build these values, so they have no tags. The functions below tell their versions. */
 export const tableChangeShape = union({
   /** With the field `separator`, even if it is null, the table has format 2. */
   create: extended(
@@ -116,11 +121,49 @@ export const tableChangeShape = union({
    * in the buckets that it holds in this seat set.
    */
   stored: struct({ table: addressShape, root: cidShape, seatSet: addressShape }),
-  order: extendedTwice({ table: addressShape, ...orderFields }, largeOrderField, entryField),
+  order: extended({ table: addressShape, ...orderFields }, largeOrderField, entryField),
   convert: struct({ table: addressShape, tag: batchTagShape, budget: tokensShape }),
 });
 export type TableChange = ShapeOf<typeof tableChangeShape>;
 export type TableChangeOf<K extends TableChange['kind']> = Extract<TableChange, { kind: K }>;
+
+/** Whether rules with these features know the layout of a change. */
+export function knowsLayout(features: RulesFeatures, change: TableChange): boolean {
+  if ('entry' in change) return features.tableTransactions;
+  if (change.kind === 'order')
+    return 'fuelMax' in change
+      ? features.largeOrders
+      : features.orders && change.lines.length <= orderBytesMax;
+  if ('replaces' in change) return features.replacedSettings;
+  if (change.kind === 'convert' || 'separator' in change) return features.trieTables;
+  return 'control' in change ? features.sharedTables : features.tables;
+}
+
+/** The format of the table that a change creates. */
+export function createdFormat({
+  separator,
+}: TableChangeOf<'create'>):
+  | { readonly format: 1 }
+  | { readonly format: 2; readonly separator: string | null } {
+  return separator === undefined ? { format: 1 } : { format: 2, separator };
+}
+
+export function orderSizeOf(fuelMax: TableChangeOf<'order'>['fuelMax']): OrderSize {
+  return fuelMax === undefined ? { size: 'small' } : { size: 'large', fuelMax };
+}
+
+/** The order that a change of this writer adds to its table. */
+export function orderOf(
+  writer: Uint8Array,
+  change: Omit<TableChangeOf<'order'>, 'kind' | 'table'>,
+): TableOrder {
+  const { tag, lines, fuel, rounds, program, expected, budget, fuelMax, entry = 'step' } = change;
+  const fields = { writer, tag, lines, fuel, rounds, program, expected, budget };
+  const sized = orderSizeOf(fuelMax);
+  return sized.size === 'small'
+    ? { ...fields, ...sized, entry: 'step' }
+    : { ...fields, ...sized, entry };
+}
 
 /** The ledger runs a conversion as an edit without messages. @see spec/protocol/trie.md Z113 */
 export function conversionRequest(change: TableChangeOf<'convert'>): TableChangeOf<'apply'> {
@@ -135,4 +178,22 @@ export function isConversion({
   isEdit,
 }: Pick<TableChangeOf<'apply'>, 'batch' | 'each' | 'isEdit'>): boolean {
   return isEdit && batch === null && each === null;
+}
+
+/** What each gather of a bulk batch needs to know about the format of the version that it makes. */
+export function gatherTermsOf(
+  table: { readonly format: TableFormat; readonly patch?: Uint8Array | null },
+  request: Pick<TableChangeOf<'apply'>, 'batch' | 'each' | 'isEdit' | 'fuel'>,
+) {
+  const format = isConversion(request) ? 2 : table.format;
+  switch (format) {
+    case 1:
+      return { format } as const;
+    case 2:
+      return {
+        format,
+        fuel: request.isEdit ? 0n : request.fuel,
+        patch: table.patch ?? null,
+      } as const;
+  }
 }

@@ -1,11 +1,13 @@
 /** The formats of orders, and the input and result of the job that runs a group of them. */
+
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
+import { layouts, variant } from '../../codec/layouts.ts';
+import type { Shape } from '../../codec/schema.ts';
 import {
   bigUint,
   bytesUpTo,
   extended,
-  extendedTwice,
   fixedBytes,
   list,
   nullable,
@@ -17,6 +19,7 @@ import {
 import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../../params.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { rowValueBytesMax } from '../row.ts';
+import type { TableFormat } from './format.ts';
 import {
   cidShape,
   countShape,
@@ -25,6 +28,7 @@ import {
   roundCountMax,
   tableFailureShape,
   tableSizeFields,
+  withPatchOfFormat,
 } from './rounds.ts';
 
 /** The limits of a small order. Messages and fuel are counted over all of its rounds. */
@@ -38,9 +42,7 @@ export const notSmallCode = 'TABLE_NOT_SMALL';
 export const noSuccessCode = 'TABLE_ORDERS_FAILED';
 
 export const groupOrderCountMax = 256;
-/** A group starts no further order once it has reached one of these. */
-export const groupLimits = { fuel: 2n ** 29n, pages: 512, rowBytes: Infinity } as const;
-/** The same from rules 6. `lineBytes` limits the orders that a group takes. */
+/** A group starts no further order once it has reached one of these. `lineBytes` limits the orders that it takes. */
 export const largeGroupLimits = {
   fuel: 2n ** 34n,
   pages: 2_048,
@@ -71,12 +73,20 @@ export const orderFields = {
 export const largeOrderField = { fuelMax: bigUint(largeOrderLimits.fuel, 1n) };
 /** Makes each line of a large order a transaction. Without it, the lines go to the program's `step`. */
 export const entryField = { entry: oneOf(['transact']) };
-export const orderShape = extendedTwice(
-  { writer: addressShape, ...orderFields },
-  largeOrderField,
-  entryField,
+const smallOrderFields = { writer: addressShape, ...orderFields };
+export const orderShape = layouts(
+  variant(struct(smallOrderFields), { size: 'small', entry: 'step' }),
+  variant(struct({ ...smallOrderFields, ...largeOrderField }), { size: 'large', entry: 'step' }),
+  variant(struct({ ...smallOrderFields, ...largeOrderField, ...entryField }), {
+    size: 'large',
+    entry: 'transact',
+  }),
 );
 export type TableOrder = ShapeOf<typeof orderShape>;
+/** Whether an order is small or large, and the fuel that a large one declares. */
+export type OrderSize =
+  | { readonly size: 'small' }
+  | { readonly size: 'large'; readonly fuelMax: bigint };
 
 const groupTermsFields = {
   table: addressShape,
@@ -89,15 +99,28 @@ const groupTermsFields = {
   /** The bytes by which the table may grow. */
   room: uint(2 ** 52),
 };
-/**
- * From rules 6, the terms name the table's format, and the patch that led to its root. In format 2, they also
- * have what a transaction learns about its table.
- */
-export const groupTermsShape = extendedTwice(
-  groupTermsFields,
-  { format: uint(2, 1), ...patchField },
-  { owners: list(addressShape, ownerCountMax, 1), createdMs: uint(timeMsMax) },
+const largeGroupTermsFields = {
+  ...groupTermsFields,
+  /** The table's format, and the patch that led to its root. */
+  format: uint(2, 1) as Shape<TableFormat>,
+  ...patchField,
+};
+/** `allows` names the most capable kind of order that the group can run. */
+export const groupTermsShape = layouts(
+  variant(struct(groupTermsFields), { allows: 'small', format: 1, patch: null }),
+  variant(struct(largeGroupTermsFields), { allows: 'large' }),
+  variant(
+    struct({
+      ...largeGroupTermsFields,
+      /** What a transaction learns about its table. */
+      owners: list(addressShape, ownerCountMax, 1),
+      createdMs: uint(timeMsMax),
+    }),
+    { allows: 'transactions' },
+  ),
 );
+export type GroupTerms = ShapeOf<typeof groupTermsShape>;
+export type TransactionTerms = Extract<GroupTerms, { allows: 'transactions' }>;
 
 const groupLogShape = extended(
   { terms: groupTermsShape, orders: list(orderShape, groupOrderCountMax, 1) },
@@ -118,6 +141,16 @@ export const logNameShape = struct({ cid: cidShape, bytes: uint(logBytesMax.with
 /** Only for an order of transactions: the root of its outcomes, or null if it has failed. */
 export const outcomesField = { outcomes: nullable(fixedBytes(digestBytes)) };
 
+/** The root of the outcomes in an order's result; null unless it is a successful order of transactions. */
+export function outcomesRootOf(
+  order:
+    | { readonly entry: 'step' }
+    | { readonly entry: 'transact'; readonly outcomes: Uint8Array | null }
+    | undefined,
+): Uint8Array | null {
+  return order?.entry === 'transact' ? order.outcomes : null;
+}
+
 const orderResultFields = {
   failure: nullable(tableFailureShape),
   fuel: bigUint(2n ** 40n),
@@ -128,18 +161,18 @@ const orderResultFields = {
   refusals: nullable(cidShape),
   refused: uint(largeOrderLimits.messages),
 };
-const orderResultShape = extended(orderResultFields, outcomesField);
+const orderResultShape = layouts(
+  variant(struct(orderResultFields), { entry: 'step' }),
+  variant(struct({ ...orderResultFields, ...outcomesField }), { entry: 'transact' }),
+);
 export type OrderResult = ShapeOf<typeof orderResultShape>;
 
-export const groupResultShape = extended(
-  {
-    ...tableSizeFields,
-    log: logNameShape,
-    /** One for each order that was started. The other orders stay in the queue. */
-    results: list(orderResultShape, groupOrderCountMax, 1),
-  },
-  patchField,
-);
+export const groupResultShape = withPatchOfFormat({
+  ...tableSizeFields,
+  log: logNameShape,
+  /** One for each order that was started. The other orders stay in the queue. */
+  results: list(orderResultShape, groupOrderCountMax, 1),
+});
 export type GroupResult = ShapeOf<typeof groupResultShape>;
 export const groupResultCodec: Codec<GroupResult> = /* @__PURE__ */ codec(
   'group result',
@@ -148,18 +181,18 @@ export const groupResultCodec: Codec<GroupResult> = /* @__PURE__ */ codec(
 );
 
 /** The most fuel and messages that an order may use. */
-export function orderLimitsOf({ fuelMax }: Pick<TableOrder, 'fuelMax'>): {
+export function orderLimitsOf(order: OrderSize): {
   readonly fuel: bigint;
   readonly messages: number;
 } {
-  return fuelMax === undefined
+  return order.size === 'small'
     ? { fuel: orderFuelMax, messages: orderMessageCountMax }
-    : { fuel: fuelMax, messages: largeOrderLimits.messages };
+    : { fuel: order.fuelMax, messages: largeOrderLimits.messages };
 }
 
 /** The most that an order pays for its work and for its growth. */
 export function orderCharges(
-  { rate, price }: Pick<GroupLog['terms'], 'rate' | 'price'>,
+  { rate, price }: Pick<GroupTerms, 'rate' | 'price'>,
   { fuel, growth }: Pick<OrderResult, 'fuel' | 'growth'>,
 ): { readonly work: bigint; readonly deposit: bigint } {
   return {

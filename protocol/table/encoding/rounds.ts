@@ -1,11 +1,12 @@
 /** The inputs and outputs of the jobs that make up a transition. */
+
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, sizedText } from '../../codec/common.ts';
+import { layouts, variant } from '../../codec/layouts.ts';
+import type { Shape } from '../../codec/schema.ts';
 import {
   bigUint,
   bool,
-  bytesUpTo,
-  extended,
   fixedBytes,
   list,
   nullable,
@@ -15,9 +16,9 @@ import {
   uint,
   union,
 } from '../../codec/schema.ts';
-import { cidBytes, jobLaneCountMax, timeMsMax, valueBytesMax } from '../../params.ts';
+import { cidBytes, jobLaneCountMax, timeMsMax } from '../../params.ts';
 import { type TableFailure, tableReasonLengthMax } from '../failure.ts';
-import { pageShape } from '../legacy/page.ts';
+import type { TableFormat } from './format.ts';
 
 export const tableFailureShape = struct<TableFailure>({
   code: text(64),
@@ -65,11 +66,19 @@ const gatherFields = {
   /** The values of the previous round's lanes. */
   values: list(cidShape, jobLaneCountMax),
 };
-export const gatherShape = extended(gatherFields, {
-  /** Only if the transition makes format 2: the fuel per message, and the patch that led to the root. */
-  fuel: bigUint(messageFuelMax),
-  patch: nullable(cidShape),
-});
+/** The gather of a conversion has format 2, although its root has format 1. */
+export const gatherShape = layouts(
+  variant(struct(gatherFields), { format: 1 }),
+  variant(
+    struct({
+      ...gatherFields,
+      /** The fuel per message, and the patch that led to the root. */
+      fuel: bigUint(messageFuelMax),
+      patch: nullable(cidShape),
+    }),
+    { format: 2 },
+  ),
+);
 export type GatherInput = ShapeOf<typeof gatherShape>;
 
 /** Everything that the steps of a round depend on, apart from their program and their parts. */
@@ -85,26 +94,17 @@ const roundFields = {
   isEdit: bool,
   fuel: bigUint(messageFuelMax, 1n),
 };
-/** `root` is the trie that the transition starts from, if it makes format 2. */
-export const roundShape = extended(roundFields, { root: cidShape });
+/** `root` is the trie that the transition starts from. */
+export const roundShape = layouts(
+  variant(struct(roundFields), { format: 1 }),
+  variant(struct({ ...roundFields, root: cidShape }), { format: 2 }),
+);
 export type RoundInput = ShapeOf<typeof roundShape>;
+/** What the calls of a round depend on, in any format. */
+export type RoundTerms = Omit<RoundInput, 'format'>;
 
 /** Larger than a round's limit, because each line gains its sender's key or its line number. */
 export const partBytesMax = 4 * roundBytesMax;
-const partShape = list(
-  struct({ page: pageShape, messages: bytesUpTo(partBytesMax) }),
-  pageCountMax,
-  1,
-);
-/** One item of a round on format 1: pages in their order, each with its lines of `[key, from, message]`. */
-export type RoundPart = ShapeOf<typeof partShape>;
-export const roundPartCodec: Codec<RoundPart> = /* @__PURE__ */ codec(
-  'table part',
-  partBytesMax,
-  partShape,
-  8 * pageCountMax,
-);
-
 export const partNumberShape = uint(partCountMax - 1);
 /** Lines of `[to, key, message]`, lines of `[key, line, reason]`, and their total size in bytes. */
 export const partOutputFields = {
@@ -117,25 +117,6 @@ export type PartOutput = {
 };
 export const failedPartShape = struct({ part: partNumberShape, failure: tableFailureShape });
 export type FailedPart = { readonly kind: 'failed' } & ShapeOf<typeof failedPartShape>;
-
-const steppedShape = union({
-  done: struct({
-    part: partNumberShape,
-    /** The pages that replace the part's pages. */
-    pages: list(pageShape, pageCountMax),
-    ...partOutputFields,
-  }),
-  failed: failedPartShape,
-});
-/** The value of one item. */
-export type SteppedPart = ShapeOf<typeof steppedShape>;
-/** The value of a lane: the values of its items, in order. Values therefore combine by union. */
-export const steppedCodec: Codec<readonly SteppedPart[]> = /* @__PURE__ */ codec(
-  'table parts',
-  valueBytesMax,
-  list(steppedShape, partCountMax, 1),
-  2 ** 22,
-);
 
 /** Describes a version of a table, or an intermediate state between two versions. */
 export const tableSizeFields = {
@@ -151,27 +132,71 @@ export type TableSize = {
 
 /** In format 2, the value of a job also names the patch that leads to its root, if that is new. */
 export const patchField = { patch: nullable(cidShape) };
-export type TableOutcomeSize = TableSize & { readonly patch?: Uint8Array | null };
 
-export function formatOfSize({ pages }: Pick<TableSize, 'pages'>): 1 | 2 {
-  return pages === 0 ? 2 : 1;
+/** A struct that describes a new version. In format 2, it ends with the patch. */
+export function withPatchOfFormat<T extends Record<string, unknown>>(
+  fields: {
+    readonly [K in keyof T]: Shape<T[K]>;
+  },
+): Shape<Readonly<T> & VersionLayout> {
+  return layouts(
+    variant(struct(fields), { format: 1 }),
+    variant(struct({ ...fields, ...patchField }), { format: 2 }),
+  ) as Shape<Readonly<T> & VersionLayout>;
+}
+type VersionLayout =
+  | { readonly format: 1 }
+  | { readonly format: 2; readonly patch: Uint8Array | null };
+export type TableOutcomeSize = TableSize & VersionLayout;
+
+/** The variant of a tagged value that belongs to one format. */
+export type InFormat<T, Format extends TableFormat> = Extract<T, { readonly format: Format }>;
+
+export type TrieOutcomeSize = InFormat<TableOutcomeSize, 2>;
+
+/** The patch that leads to a new version; null if its format has none, or its root is not new. */
+export function patchOf(version: VersionLayout): Uint8Array | null {
+  return version.format === 2 ? version.patch : null;
+}
+
+/** Copies only the description of a version from a larger value. */
+export function outcomeSizeOf(size: TableOutcomeSize): TableOutcomeSize {
+  const { root, pages, rows, bytes } = size;
+  switch (size.format) {
+    case 1:
+      return { format: 1, root, pages, rows, bytes };
+    case 2:
+      return { format: 2, root, pages, rows, bytes, patch: size.patch };
+  }
+}
+
+/** What the round after a gather needs to know about its format. */
+export function roundTermsOf({ format, root }: TableOutcomeSize) {
+  switch (format) {
+    case 1:
+      return { format } as const;
+    case 2:
+      return { format, root } as const;
+  }
+}
+
+/** The codecs accept any number of pages in any layout. A lane whose value has the wrong one has lied. */
+export function hasPagesOfFormat({ format, pages }: TableOutcomeSize): boolean {
+  return (pages === 0) === (format === 2);
 }
 
 const gatheredShape = union({
-  done: extended(
-    {
-      ...tableSizeFields,
-      /** The items of the next round; none if the transition is complete. */
-      parts: list(cidShape, partCountMax),
-      /** The number of messages in the parts, and their size in bytes including their pages. */
-      messages: countShape,
-      partBytes: countShape,
-      /** The messages that the previous round refused, sorted by line and key. */
-      refusals: nullable(cidShape),
-      refused: countShape,
-    },
-    patchField,
-  ),
+  done: withPatchOfFormat({
+    ...tableSizeFields,
+    /** The items of the next round; none if the transition is complete. */
+    parts: list(cidShape, partCountMax),
+    /** The number of messages in the parts, and their size in bytes including their pages. */
+    messages: countShape,
+    partBytes: countShape,
+    /** The messages that the previous round refused, sorted by line and key. */
+    refusals: nullable(cidShape),
+    refused: countShape,
+  }),
   failed: struct({ failure: tableFailureShape }),
 });
 /** The value of a gather, which the ledger reads. */

@@ -9,10 +9,7 @@ import {
   pageCountMax,
   partBytesMax,
   partCountMax,
-  type RoundPart,
   roundBytesMax,
-  roundPartCodec,
-  steppedCodec,
   tableBytesMax,
 } from '../encoding/rounds.ts';
 import { pathOf } from '../holders.ts';
@@ -36,6 +33,7 @@ import {
   type TablePage,
   writePageList,
 } from './page.ts';
+import { type RoundPart, roundPartCodec, steppedCodec } from './rounds.ts';
 
 /** A message costs about as much work as this many bytes of a page. */
 const messageCost = 512;
@@ -76,6 +74,7 @@ export function* gatherPages(
   }
   return {
     kind: 'done',
+    format: 1,
     root: done.length === 0 ? root : yield* writePageList(pages),
     pages: pages.length,
     rows: sum(pages, ({ rows }) => rows),

@@ -1,7 +1,7 @@
 /** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
 import { groupBy } from '../../group-by.ts';
 import { groupPaced, isDue, pause, sortedBy } from '../../pace.ts';
-import { listEntryCost, pageCountMax, type TableSize } from '../encoding/rounds.ts';
+import { listEntryCost, pageCountMax, type TableOutcomeSize } from '../encoding/rounds.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import { pathOf } from '../holders.ts';
@@ -92,10 +92,11 @@ export class PageOverlay implements GroupRows {
     row.value = value;
   }
 
-  *write(): TableWork<TableSize> {
+  *write(): TableWork<TableOutcomeSize> {
     const pages = yield* this.#writePages();
     if (pages.length > pageCountMax) throw new TableFault(tableFailure('TABLE_TOO_LARGE'));
     return {
+      format: 1,
       root: pages === this.#pages ? this.#root : yield* writePageList(pages),
       pages: pages.length,
       rows: sum(pages, ({ rows }) => rows),

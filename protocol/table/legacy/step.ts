@@ -4,13 +4,7 @@ import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import { isDue, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
-import {
-  type PartOutput,
-  partBytesMax,
-  type RoundInput,
-  type RoundPart,
-  roundPartCodec,
-} from '../encoding/rounds.ts';
+import { type PartOutput, partBytesMax, type RoundInput } from '../encoding/rounds.ts';
 import { blobsOf, type TableWork } from '../host.ts';
 import { decodeLines } from '../lines.ts';
 import { sortedBySender, withoutKey } from '../messages.ts';
@@ -24,6 +18,7 @@ import {
   type TablePage,
   writePages,
 } from './page.ts';
+import { type RoundPart, roundPartCodec } from './rounds.ts';
 
 /** The number of pages held in memory at once. A call never includes rows from two such groups. */
 const groupPageCount = 64;

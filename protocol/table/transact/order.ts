@@ -7,8 +7,7 @@
  * A call waits for each read, so the messages of an order run next to their program, in the sandbox:
  *
  * - `message.ts` runs one message and prices it, and `sequence.ts` runs those of an order in turn.
- * - `look-ahead.ts` finds the rows that later messages need, so that they are read together.
- * - `prefetch.ts` looks up the rows of the next order while the sandbox runs.
+ * - `prefetch/` finds the rows that later messages need, and those of the next order while the sandbox runs.
  * - `rows.ts` stays with the host, and answers the sandbox's questions from the trie.
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
@@ -16,7 +15,7 @@
  */
 import { assert, mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
-import type { GroupLog, TableOrder } from '../encoding/orders.ts';
+import type { TableOrder, TransactionTerms } from '../encoding/orders.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRow } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
@@ -62,12 +61,12 @@ export type TransactedOrder = {
 
 /** Runs the transactions of one group. */
 export class GroupTransactions {
-  readonly #terms: GroupLog['terms'];
+  readonly #terms: TransactionTerms;
   readonly #rows: RowsOfGroup;
   readonly #prefetcher: OrderPrefetcher;
   #spare = lookAheadMax;
 
-  constructor({ terms, orders }: GroupLog, overlay: TrieOverlay) {
+  constructor(terms: TransactionTerms, orders: readonly TableOrder[], overlay: TrieOverlay) {
     this.#prefetcher = new OrderPrefetcher(orders, overlay);
     this.#terms = terms;
     this.#rows = { overlay, hintBytes: hintBytesMax };
@@ -82,7 +81,6 @@ export class GroupTransactions {
   *run(order: TableOrder, place: number, limit: bigint): TableWork<TransactedOrder> {
     mark('Z131');
     const { table, owners, createdMs, timeMs } = this.#terms;
-    if (owners === undefined) throw new TableFault(tableFailure('TABLE_DAMAGED'));
     const { overlay } = this.#rows;
     const { separator } = overlay.view;
     const { lines, rows: prefetched } = yield* this.#prefetcher.take(place);

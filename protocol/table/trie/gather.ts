@@ -5,6 +5,7 @@ import { formatOf } from '../encoding/format.ts';
 import {
   type Gathered,
   type GatherInput,
+  type InFormat,
   listEntryCost,
   partBytesMax,
   partCountMax,
@@ -57,7 +58,7 @@ type WorkItem = {
   readonly cost: bigint;
 };
 
-export type TrieGatherInput = Required<GatherInput>;
+export type TrieGatherInput = InFormat<GatherInput, 2>;
 
 /** @see spec/protocol/trie.md Z109, Z113 */
 export function* gatherTrie(input: TrieGatherInput, meter: GatherMeter): TableWork<Gathered> {

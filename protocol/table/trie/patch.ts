@@ -5,7 +5,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { isDue, type Paced, pause, sortedBy } from '../../pace.ts';
 import { blobBlockBytes } from '../../params.ts';
-import { cidShape, type TableOutcomeSize } from '../encoding/rounds.ts';
+import { cidShape, type TrieOutcomeSize } from '../encoding/rounds.ts';
 import { bucketBits } from '../holders.ts';
 import { blobsOf, type TableWork, type TrieRequest } from '../host.ts';
 import { decodeLines } from '../lines.ts';
@@ -145,16 +145,16 @@ export function segmentsOf(span: PathSpan, lists: readonly ChangeList[]): readon
     .filter(({ from, to }) => isBefore(from, to));
 }
 
-export function trieSize(separator: string | null, top: TrieNode | null): TableOutcomeSize {
+export function trieSize(separator: string | null, top: TrieNode | null): TrieOutcomeSize {
   const { rows = 0, bytes = 0 } = top ?? {};
-  return { root: trieRoot(separator, top), pages: 0, rows, bytes, patch: null };
+  return { format: 2, root: trieRoot(separator, top), pages: 0, rows, bytes, patch: null };
 }
 
 /** Describes a new version, and writes its patch. The view must be able to open its buckets. */
 export function* publishVersion(
   { separator, top, open }: Pick<TrieView, 'separator' | 'top' | 'open'>,
   changes: Omit<TablePatch, 'buckets'>,
-): TableWork<TableOutcomeSize> {
+): TableWork<TrieOutcomeSize> {
   const size = trieSize(separator, top);
   if (sameBytes(size.root, changes.base)) return size;
   const { pieces } = select(top, spanQuery(grains.buckets), open);

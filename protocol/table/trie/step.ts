@@ -1,7 +1,9 @@
 /** Steps on a table of format 2: apply the messages of one span of paths, a slice at a time. */
+
 import { mark } from '../../assert.ts';
 import { isDue, mapPaced, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
+import type { InFormat } from '../encoding/rounds.ts';
 import { partBytesMax, type RoundInput } from '../encoding/rounds.ts';
 import {
   partChangesCodec,
@@ -47,7 +49,7 @@ type RowInbox = {
 };
 
 type TrieStep = {
-  readonly round: Required<RoundInput>;
+  readonly round: InFormat<RoundInput, 2>;
   readonly separator: string | null;
   readonly hasShortcuts: boolean;
   readonly tally: PartTally;
@@ -59,7 +61,7 @@ type TriePartOutput = Omit<Extract<SteppedTriePart, { kind: 'done' }>, 'kind' | 
 /** @see spec/protocol/trie.md Z110 */
 export function* stepTriePart(
   cid: Uint8Array,
-  round: Required<RoundInput>,
+  round: InFormat<RoundInput, 2>,
   tally: PartTally,
 ): TableWork<TriePartOutput> {
   mark('Z110');

@@ -1,6 +1,7 @@
 // Goal: users without accounts sign requests, any back end submits them, and the users verify the outcomes.
 // Method: one network of `dev`. The page calls it from a listed origin without a token, and the back end
 // gets each request as JSON.
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -29,6 +30,7 @@ import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import { installAuthenticator } from '../../support/tables/authenticator.ts';
+import { inFormat2 } from '../../support/tables/tags.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
 
@@ -195,7 +197,10 @@ test('a request does not outlive its table', async () => {
 test('a writer packs signed requests, and bad ones fail neither an order nor their neighbors', async () => {
   const address = tables.address('wallets');
   const { value } = stateProofCodec.decode(await node.stateProof(tableKeys.head(address)));
-  const scope = { table: hex(address), createdMs: tableHeadCodec.decode(value!).createdMs! };
+  const scope = {
+    table: hex(address),
+    createdMs: inFormat2(tableHeadCodec.decode(value!)).createdMs,
+  };
   const content = { key: 'k', body: { cents: 0 }, deadlineMs: scope.createdMs + 3_600_000 };
   const key = await createSigner();
   const passkey = await createPasskey({ userName: 'jonas' });

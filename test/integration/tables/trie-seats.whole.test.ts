@@ -2,6 +2,7 @@
 // four seats does.
 // Method: nodes in this process with real disks and small segments. After every kind of write, the rows
 // are compared with a model. Seats lose or damage their files, lie, or are the only one with a patch.
+
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -29,6 +30,7 @@ import {
   untilHeld,
 } from '../../support/tables/owner.ts';
 import { bank, fetchTimeoutMs, seatsOf } from '../../support/tables/seats.ts';
+import { inFormat2 } from '../../support/tables/tags.ts';
 import { until } from '../../support/until.ts';
 
 const seats = [0, 1, 2, 3];
@@ -188,7 +190,7 @@ test.each([1, 0])(
     allowed = hex(head().root);
     await pay('large');
     for (const node of nodes) await recordAt(node, table, 1);
-    const cid = head().patch!;
+    const cid = inFormat2(head()).patch!;
     const hasPatch = await Promise.all(nodes.map((node) => readBlobAt(node, table, { cid })));
     const voters = seats.filter((seat) => hasPatch[seat]);
     expect(voters).toHaveLength(2);

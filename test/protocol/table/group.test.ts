@@ -29,7 +29,12 @@ import { bankId, smallPages } from '../../support/tables/world.ts';
 
 const zero = new Uint8Array(32);
 const deposit = (key: string) => [key, { kind: 'deposit', cents: 50 }] as const;
-const orderOf = (lines: readonly unknown[], more: Partial<TableOrder> = {}): TableOrder => ({
+const orderOf = (
+  lines: readonly unknown[],
+  more: Partial<Omit<TableOrder, 'size' | 'entry'>> = {},
+): TableOrder => ({
+  size: 'small',
+  entry: 'step',
   writer: zero,
   tag: 0n,
   lines: linesOf(lines),
@@ -48,6 +53,7 @@ const terms = {
   rate: 2n,
   price: 1n,
   room: 2 ** 30,
+  ...({ allows: 'small', format: 1, patch: null } as const),
 };
 
 test('random groups equal a sequential model', () => {

@@ -31,7 +31,7 @@ const copying: TransactCall = (input, _fuel, read) => {
 const lineOf = (from: number, to: number): string => `["k${from}",{"cents":1,"to":"k${to}"}]`;
 const orderOf = (lines: readonly string[]): TableOrder =>
   groupOf('', utf8(''), [{ lines }]).orders[0]!;
-const asSteps = ({ entry: _, ...order }: TableOrder): TableOrder => ({ ...order, rounds: 2 });
+const asSteps = (order: TableOrder): TableOrder => ({ ...order, entry: 'step', rounds: 2 });
 const counting = (first: number, length: number): TableOrder =>
   orderOf(Array.from({ length }, (_, at) => lineOf(first + 2 * at, first + 2 * at + 1)));
 const accounts = numberedRows(300, { cents: 9 });

@@ -14,10 +14,11 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { ledgerValueBytesMax } from '../../../protocol/params.ts';
 import {
-  type GroupLog,
   groupLogCodec,
   groupResultCodec,
+  outcomesRootOf,
   type TableOrder,
+  type TransactionTerms,
 } from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
@@ -84,8 +85,11 @@ beforeAll(async () => {
 const writers = [1, 2].map((byte) => new Uint8Array(32).fill(16 * byte));
 const timeMs = 1_800_000_000_003;
 
-function orderOf(lines: readonly unknown[], changes: Partial<TableOrder> = {}): TableOrder {
+type LargeOrder = Extract<TableOrder, { size: 'large' }>;
+
+function orderOf(lines: readonly unknown[], changes: Partial<LargeOrder> = {}): TableOrder {
   return {
+    size: 'large',
     writer: writers[0]!,
     tag: 0n,
     lines: linesOf(lines),
@@ -106,7 +110,7 @@ type Setting = {
   /** The host starts without any row, and fetches what it lacks. */
   readonly isRemote?: boolean;
   readonly separator?: string | null;
-  readonly terms?: Partial<GroupLog['terms']>;
+  readonly terms?: Partial<TransactionTerms>;
   readonly explains?: boolean;
   /** Whether the holders answer these queries. */
   readonly provides?: (queries: readonly TrieQuery[]) => boolean;
@@ -134,7 +138,8 @@ async function run(rows: AnyRows | TrieView, orders: readonly TableOrder[], sett
       counts.spare += given.task.spare.fuel - outcome.result.spare.fuel;
     return outcome;
   };
-  const terms = {
+  const terms: TransactionTerms = {
+    allows: 'transactions',
     table: new Uint8Array(32).fill(7),
     root: whole.root,
     version: 1,
@@ -432,7 +437,7 @@ describe('an order', () => {
       '["k","context.refuse(1)"]\n["refused","1"]',
     ];
     expect(result.results[0]).toMatchObject({ messages: 2, refused: 1, refusals: null, round: 1 });
-    expect(hex(result.results[0]!.outcomes!)).toBe(hex(listRoot(leaves.map(utf8))));
+    expect(hex(outcomesRootOf(result.results[0])!)).toBe(hex(listRoot(leaves.map(utf8))));
   });
 
   test('pays for the call, the output, each row and the outcome', async () => {
@@ -494,7 +499,7 @@ describe('an order', () => {
     host.program = () => ({ kind: 'failed', class: 'trap' });
     const started = (
       count: number,
-      changes: Partial<TableOrder>,
+      changes: Partial<LargeOrder>,
       before: TableOrder[] = [],
     ): number => {
       const orders = [...before, ...new Array(count).fill(orderOf([['k', 0]], changes))];
@@ -516,7 +521,7 @@ describe('an order', () => {
   });
 
   test('shares its group with steps, and reaches only the entry point that it names', async () => {
-    const { entry: _, ...steps } = orderOf([['p/a', 5]]);
+    const steps = orderOf([['p/a', 5]], { entry: 'step' });
     const reading = orderOf(bodies('db.set("p/a", 2 * db.range("p/", { limit: 1 })[0].value)'));
     const { result, log } = await run(none, [steps, reading, steps, reading]);
     expect(hex(result.root)).toBe(hex(definedTrie(new Map([['p/a', 30]]), '/').root));

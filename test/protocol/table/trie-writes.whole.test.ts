@@ -12,7 +12,7 @@ import {
   groupResultCodec,
   type TableOrder,
 } from '../../../protocol/table/encoding/orders.ts';
-import { type Gathered, messageFuelMax } from '../../../protocol/table/encoding/rounds.ts';
+import { type Gathered, messageFuelMax, patchOf } from '../../../protocol/table/encoding/rounds.ts';
 import {
   partChangesCodec,
   steppedTrieCodec,
@@ -100,7 +100,7 @@ function countsOf(end: ReturnType<typeof transit>) {
 
 function firstGather(host: TableHost, root: Uint8Array, lines: readonly unknown[], more = {}) {
   const input = { root, batch: host.batch(lines), isEach: false, values: [], patch: null };
-  const { gathered } = host.run(gather({ ...input, fuel: messageFuelMax, ...more }));
+  const { gathered } = host.run(gather({ ...input, format: 2, fuel: messageFuelMax, ...more }));
   return gathered as Extract<Gathered, { kind: 'done' }>;
 }
 
@@ -181,7 +181,7 @@ describe('bulk batches', () => {
     const { host, root } = hostWith(numberedRows(100, account));
     const lines = [...numberedRows(150, { kind: 'deposit', cents: -50 })];
     const parts = firstGather(host, root, lines).parts.map((cid, part) => ({ part, cid }));
-    const round = { ...usual, round: 1, root, fuel: messageFuelMax };
+    const round = { ...usual, format: 2, round: 1, root, fuel: messageFuelMax } as const;
     const dealt = (lanes: number, of = parts) => {
       const stepped = Array.from({ length: lanes }, (_, lane) =>
         host.run(
@@ -256,7 +256,7 @@ describe('bulk batches', () => {
     const lines = fronts.map((front) => [front + key.slice(0, -1), 0]);
     const parts = firstGather(host, root, lines).parts.map((cid, part) => ({ part, cid }));
     const { value } = host.run(
-      stepParts(parts, { ...usual, round: 1, root, fuel: messageFuelMax }),
+      stepParts(parts, { ...usual, format: 2, round: 1, root, fuel: messageFuelMax }),
     );
     const end = firstGather(host, root, [], { values: [host.put(value)] });
     expect('failure' in end ? end.failure : end.rows).toBe(chains.length + fronts.length);
@@ -315,7 +315,10 @@ describe('bulk batches', () => {
   });
 });
 
-const orderOf = (lines: readonly unknown[], more: Partial<TableOrder> = {}): TableOrder => ({
+type LargeOrder = Extract<TableOrder, { size: 'large' }>;
+const orderOf = (lines: readonly unknown[], more: Partial<LargeOrder> = {}): TableOrder => ({
+  size: 'large',
+  entry: 'step',
   writer: zero,
   tag: 0n,
   lines: linesOf(lines),
@@ -332,10 +335,19 @@ function group(
   host: TableHost,
   root: Uint8Array,
   orders: readonly TableOrder[],
-  more: Partial<GroupLog['terms']> = {},
+  more: Partial<Extract<GroupLog['terms'], { allows: 'large' }>> = {},
 ) {
   const prices = { rate: 2n, price: 1n, room: 2 ** 30 };
-  const terms = { table: zero, root, version: 3, timeMs: 5, ...prices, format: 2, patch: null };
+  const terms = {
+    table: zero,
+    root,
+    version: 3,
+    timeMs: 5,
+    ...prices,
+    allows: 'large',
+    format: 2,
+    patch: null,
+  } as const;
   const result = host.run(runGroup({ terms: { ...terms, ...more }, orders }, smallPages));
   host.follow(result);
   return result;
@@ -383,13 +395,14 @@ describe('groups', () => {
         }
         expect(hex(found.root), `seed ${seed}`).toBe(hex(definedTrie(rows, separator).root));
         expect([host.rows(found.root), host.rows(old.root)]).toEqual([rows, rows]);
-        expect(found.patch === null).toBe(hex(found.root) === hex(root));
-        if (found.patch) {
-          const { base, previous, buckets } = patchCodec.decode(host.get(found.patch));
+        expect(patchOf(found) === null).toBe(hex(found.root) === hex(root));
+        const made = patchOf(found);
+        if (made) {
+          const { base, previous, buckets } = patchCodec.decode(host.get(made));
           expect([base, previous]).toEqual([root, patch]);
           expect(viewOfWitness(found.root, buckets)!.gaps([spanQuery(grains.buckets)])).toEqual([]);
         }
-        [root, paged, patch] = [found.root, old.root, found.patch ?? patch];
+        [root, paged, patch] = [found.root, old.root, made ?? patch];
       }
     }
     expect(seen.size).toBe(3);
@@ -397,10 +410,9 @@ describe('groups', () => {
 
   test('a patch omits a row that returns to its first value', () => {
     const { host, root } = hostWith(new Map());
-    const { patch } = group(host, root, [
-      orderOf([deposit('a'), deposit('b')]),
-      orderOf([deposit('a', -50)]),
-    ]);
+    const patch = patchOf(
+      group(host, root, [orderOf([deposit('a'), deposit('b')]), orderOf([deposit('a', -50)])]),
+    );
     const { lists } = patchCodec.decode(host.get(patch!));
     expect(lists.flatMap(({ cid }) => host.lines(cid))).toEqual([['b', expect.anything()]]);
   });
@@ -446,7 +458,12 @@ describe('groups', () => {
     const run = (...orders: readonly TableOrder[]) => {
       const terms = { table: zero, root, version: 0, timeMs: 0, rate: 0n, price: 0n, room: 0 };
       return codesOf(
-        host.run(runGroup({ terms: { ...terms, format: 1, patch: null }, orders }, smallPages)),
+        host.run(
+          runGroup(
+            { terms: { ...terms, allows: 'large', format: 1, patch: null }, orders },
+            smallPages,
+          ),
+        ),
       );
     };
     const short = (from: number, to: number, more = {}) => orderOf(keys(from, to), more);
@@ -480,13 +497,13 @@ describe('groups', () => {
   });
 });
 
-describe.each([1, 2])('a large order on format %i', (format) => {
+describe.each([1, 2] as const)('a large order on format %i', (format) => {
   const root = format === 1 ? emptyTableList.cid : emptyTrieRoot;
   function run(orders: readonly TableOrder[], program = bankProgram) {
     const host = new TableHost();
     host.program = program;
     const prices = { rate: 0n, price: 0n, room: 2 ** 30, format, patch: null };
-    const terms = { table: zero, root, version: 0, timeMs: 0, ...prices };
+    const terms = { table: zero, root, version: 0, timeMs: 0, allows: 'large', ...prices } as const;
     const result = host.run(runGroup({ terms, orders }));
     return codesOf(groupResultCodec.decode(groupResultCodec.encode(result)));
   }

@@ -1,8 +1,13 @@
 /** Generates spec/vectors/groups.json: groups of transactions, with programs in WebAssembly. */
+
 import { openProgram, transact } from '../../../node/sandbox/executor/program.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { groupLogCodec, type TableOrder } from '../../../protocol/table/encoding/orders.ts';
+import {
+  groupLogCodec,
+  type TableOrder,
+  type TransactionTerms,
+} from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
 import { op } from '../../fixtures/programs/assemble.ts';
@@ -20,7 +25,8 @@ const once: readonly OrderCase[] = [{ lines: [line] }];
 /** A group of transactions on a table of five rows. */
 export function groupOf(name: string, program: Uint8Array, cases: readonly OrderCase[] = once) {
   const separator = '/';
-  const terms = {
+  const terms: TransactionTerms = {
+    allows: 'transactions',
     table: new Uint8Array(32).fill(7),
     root: viewOfLines(rows, separator).root,
     version: 1,
@@ -44,13 +50,16 @@ export function groupOf(name: string, program: Uint8Array, cases: readonly Order
       expected: null,
       budget: 0n,
       fuelMax,
+      size: 'large',
       entry: 'transact',
     }),
   );
   return { name, program, separator, rows, terms, orders };
 }
 
-function run({ program, separator, rows, terms, orders }: ReturnType<typeof groupOf>) {
+type Group = ReturnType<typeof groupOf>;
+
+function run({ program, separator, rows, terms, orders }: Group) {
   const host = new TableHost();
   host.tries.add(viewOfLines(rows, separator));
   const opened = openProgram(program);
@@ -95,5 +104,24 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
     groupOf('a read before an invalid request', answeringProgram(['"a"', '["p","p",1]'], '<$\n')),
     groupOf('a write before a refusal', answeringProgram(['"p/1"'], '=["a",2]\n!$\n')),
   ];
-  return { transactions: vectors('Z130 to Z138', cases, run) };
+  const stored = cases.map(storedFields);
+  return {
+    transactions: vectors('Z130 to Z138', stored, (one) =>
+      storedResult(cases[stored.indexOf(one)]!),
+    ),
+  };
+}
+
+/** Vectors have only what is encoded, and so no tags. */
+function storedFields({ terms: { allows: _, ...terms }, orders, ...group }: Group) {
+  return { ...group, terms, orders: orders.map(({ size: _size, ...order }) => order) };
+}
+
+function storedResult(group: Group) {
+  const { outcomes, result } = run(group);
+  const { format: _, results, ...version } = result;
+  return {
+    outcomes,
+    result: { ...version, results: results.map(({ entry: _entry, ...one }) => one) },
+  };
 }

@@ -174,7 +174,10 @@ export function orderVectors(): Readonly<Record<string, Vectors>> {
       'Z60, Z120',
       [{ lineBytes: 2_048, isLarge: false, price: 3n }, ...sizes],
       ({ lineBytes, isLarge, price }) => {
-        const order = { lines: new Uint8Array(lineBytes), ...(isLarge && { fuelMax: 1n }) };
+        const order = {
+          lines: new Uint8Array(lineBytes),
+          size: isLarge ? 'large' : 'small',
+        } as const;
         return [placesOf(order), orderFee(order, price)];
       },
     ),

@@ -17,20 +17,20 @@ import {
   tableProofMagic,
 } from '../../../protocol/receipt/table/proof.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';
+import { orderOf } from '../../../protocol/table/encoding/change.ts';
 import { groupLogCodec, groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
-import {
-  type Gathered,
-  gatheredCodec,
-  roundPartCodec,
-  type SteppedPart,
-  steppedCodec,
-} from '../../../protocol/table/encoding/rounds.ts';
+import { type Gathered, gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
 import {
   partChangesCodec,
   steppedTrieCodec,
   triePartCodec,
 } from '../../../protocol/table/encoding/trie-rounds.ts';
 import { pageCodec } from '../../../protocol/table/legacy/page.ts';
+import {
+  roundPartCodec,
+  type SteppedPart,
+  steppedCodec,
+} from '../../../protocol/table/legacy/rounds.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { patchCodec } from '../../../protocol/table/trie/patch.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
@@ -109,6 +109,7 @@ const gathered = (d: Draw): Gathered =>
   d.flag()
     ? {
         kind: 'done',
+        format: 1,
         ...size(d),
         parts: d.many(3, () => cid(d)),
         messages: count(d),
@@ -118,6 +119,7 @@ const gathered = (d: Draw): Gathered =>
     : { kind: 'failed', failure: failure(d) };
 
 const head = (d: Draw) => ({
+  format: 1 as const,
   ...identity(d),
   ...settings(d),
   createdHeight: count(d),
@@ -159,8 +161,10 @@ const orderFields = (d: Draw) => ({
   expected: d.maybe(() => count(d)),
   budget: d.big(tokens),
 });
-const order = (d: Draw) => ({ writer: d.digest(), ...orderFields(d) });
+const small = { size: 'small', entry: 'step' } as const;
+const order = (d: Draw) => ({ writer: d.digest(), ...orderFields(d), ...small });
 const groupTerms = (d: Draw) => ({
+  ...({ allows: 'small', format: 1, patch: null } as const),
   table: d.digest(),
   root: cid(d),
   version: count(d),
@@ -169,6 +173,10 @@ const groupTerms = (d: Draw) => ({
   price: d.big(tokens),
   room: count(d),
 });
+const entryOfResult = (d: Draw) =>
+  d.flag()
+    ? ({ entry: 'transact', outcomes: d.maybe(() => d.digest()) } as const)
+    : ({ entry: 'step' } as const);
 const logName = (d: Draw) => ({ cid: cid(d), bytes: d.int(2 ** 20, 1) });
 
 const orderEntry = (d: Draw): OrderEntry =>
@@ -176,6 +184,7 @@ const orderEntry = (d: Draw): OrderEntry =>
     ? { kind: 'waiting' as const, order: order(d) }
     : {
         kind: 'ended' as const,
+        ...small,
         record: { ...record(d), ...(d.flag() && controlled(d)) },
         place: d.int(255),
         count: d.int(256, 1),
@@ -266,6 +275,7 @@ export const trieTypes: readonly WireType[] = [
     tableHeadCodec,
     (d) => ({
       ...head(d),
+      format: 2 as const,
       adversary: d.pick(['max', 'quorum'] as const),
       pages: 0,
       bytes: d.int(2 ** 44),
@@ -280,12 +290,16 @@ export const trieTypes: readonly WireType[] = [
     orderEntryCodec,
     (d) => {
       const entry = orderEntry(d);
-      const large = { fuelMax: BigInt(d.int(2 ** 33, 1)) };
+      const large = { size: 'large' as const, fuelMax: BigInt(d.int(2 ** 33, 1)) };
       return entry.kind === 'ended'
-        ? { ...entry, ...large, ...(d.flag() && { outcomes: d.maybe(() => d.digest()) }) }
+        ? { ...entry, ...large, ...entryOfResult(d) }
         : {
             ...entry,
-            order: { ...entry.order, ...large, ...(d.flag() && { entry: 'transact' as const }) },
+            order: {
+              ...entry.order,
+              ...large,
+              entry: d.flag() ? ('transact' as const) : ('step' as const),
+            },
           };
     },
     'order in rules 6',
@@ -380,6 +394,7 @@ export const sixTypes: readonly WireType[] = [
   })),
   inSix(gatheredCodec, (d) => ({
     kind: 'done' as const,
+    format: 2 as const,
     ...trieSize(d),
     parts: d.many(3, () => cid(d)),
     messages: count(d),
@@ -389,16 +404,31 @@ export const sixTypes: readonly WireType[] = [
   })),
   inSix(groupLogCodec, (d) => {
     const isTrie = d.flag();
-    const terms = { ...groupTerms(d), format: isTrie ? 2 : 1, ...patchName(d) };
-    const orders = d.many(2, () => ({ ...order(d), ...largeFields(d) }), 1);
+    const terms = {
+      ...groupTerms(d),
+      allows: 'large',
+      format: isTrie ? 2 : 1,
+      ...patchName(d),
+    } as const;
+    const orders = d.many(
+      2,
+      () => orderOf(d.digest(), { ...orderFields(d), ...largeFields(d) }),
+      1,
+    );
     if (!isTrie) return { terms, orders };
     return {
-      terms: { ...terms, owners: control(d).owners, createdMs: count(d) },
+      terms: {
+        ...terms,
+        allows: 'transactions' as const,
+        owners: control(d).owners,
+        createdMs: count(d),
+      },
       orders,
       outcomes: orders.map(() => d.bytes(d.below(20))),
     };
   }),
   inSix(groupResultCodec, (d) => ({
+    format: 2 as const,
     ...trieSize(d),
     log: { cid: cid(d), bytes: d.int(10 * 2 ** 20, 1) },
     results: [
@@ -410,7 +440,7 @@ export const sixTypes: readonly WireType[] = [
         messages: d.int(8_192),
         refusals: null,
         refused: d.int(8_192),
-        ...(d.flag() && { outcomes: d.maybe(() => d.digest()) }),
+        ...entryOfResult(d),
       },
     ],
     ...patchName(d),
@@ -477,6 +507,7 @@ export const tableTypes: readonly WireType[] = [
     orders: d.many(3, () => order(d), 1),
   })),
   wireType(groupResultCodec, (d) => ({
+    format: 1 as const,
     ...size(d),
     log: logName(d),
     results: d.many(
@@ -489,6 +520,7 @@ export const tableTypes: readonly WireType[] = [
         messages: d.int(32),
         refusals: d.maybe(() => cid(d)),
         refused: d.int(32),
+        entry: 'step' as const,
       }),
       1,
     ),

@@ -1,8 +1,10 @@
 /** Generates spec/vectors/trie.json. */
+
 import { checkOutcome } from '../../../protocol/receipt/table/outcome.ts';
 import { checkRange } from '../../../protocol/receipt/table/range.ts';
 import { checkTrieRows } from '../../../protocol/receipt/table/trie-rows.ts';
 import type { Gathered } from '../../../protocol/table/encoding/rounds.ts';
+import { patchOf } from '../../../protocol/table/encoding/rounds.ts';
 import { gather } from '../../../protocol/table/format.ts';
 import { textAt } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
@@ -66,7 +68,8 @@ function patchVectors(): Vectors {
     const terms = { table: zero, writer: zero, timeMs: 0, each: null, fuel: 1n, rounds: 1 };
     const input = { ...terms, root, batch: host.batch(lines), isEdit: true };
     const end = host.run(runTransition(input)) as TransitionResult;
-    return { root: end.root, patch: end.patch && host.get(end.patch) };
+    const patch = patchOf(end);
+    return { root: end.root, patch: patch && host.get(patch) };
   });
 }
 
@@ -83,7 +86,9 @@ function partVectors(): Vectors {
   return vectors('Z109', cases, ({ separator, rows, isEach, fuel, keys }) => {
     const { host, root } = hostWith(numberedRows(rows, 1), separator);
     const batch = host.batch(keys.map((key) => [key, 0]));
-    const { gathered } = host.run(gather({ root, batch, isEach, values: [], fuel, patch: null }));
+    const { gathered } = host.run(
+      gather({ format: 2, root, batch, isEach, values: [], fuel, patch: null }),
+    );
     const { parts, partBytes } = gathered as Extract<Gathered, { kind: 'done' }>;
     return { parts, partBytes };
   });

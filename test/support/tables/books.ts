@@ -1,4 +1,5 @@
 /** A table of a ledger example that takes one message at a time. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { buildExample } from '../../../node/authoring/load-program.ts';
@@ -7,7 +8,11 @@ import { LocalTries } from '../../../node/program/local-tries.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { groupLogCodec, type TableOrder } from '../../../protocol/table/encoding/orders.ts';
+import {
+  type GroupTerms,
+  groupLogCodec,
+  type TableOrder,
+} from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { canonicalText, linesOfBytes } from '../../../protocol/table/row.ts';
@@ -50,9 +55,11 @@ export async function builtLedger(name: 'ledger' | 'ledger2'): Promise<Ledger> {
       expected: null,
       budget: 0n,
       fuelMax: largeOrderLimits.fuel,
-      ...(name === 'ledger2' && { entry: 'transact' }),
+      size: 'large',
+      entry: name === 'ledger2' ? 'transact' : 'step',
     };
-    const terms = {
+    const terms: GroupTerms = {
+      allows: 'transactions',
       table: new Uint8Array(32),
       root: view.root,
       version: 1,

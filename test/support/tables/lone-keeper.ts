@@ -1,4 +1,5 @@
 /** The real store and keeper of format 2 for a single seat, whose peers and state are a model in memory. */
+
 import { immediate } from '../../../node/base/async.ts';
 import type { HolderAsker } from '../../../node/validator/tables/ask-holders.ts';
 import { startTrieKeeper } from '../../../node/validator/tables/trie/keeper.ts';
@@ -9,7 +10,7 @@ import { startTrieSurveyor } from '../../../node/validator/tables/trie/survey.ts
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { type TableHead, tableStore } from '../../../protocol/ledger/tables/store.ts';
+import { type TrieHead, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
@@ -34,7 +35,7 @@ export class TableHistory {
   readonly views = new Map<string, TrieView>();
   readonly blobs = new Map<string, Uint8Array>();
   view: TrieView;
-  head: TableHead;
+  head: TrieHead;
   servesPatches = true;
   servesRows = true;
   witnessBytes = 0;

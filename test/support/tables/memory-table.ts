@@ -1,11 +1,16 @@
 /** A table of format 2 in memory, on which a built program runs one order at a time. */
+
 import type { MessageNote } from '../../../node/base/interfaces.ts';
 import { driveTable, TableBlobs } from '../../../node/program/local-table.ts';
 import { LocalTries } from '../../../node/program/local-tries.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
+import {
+  type GroupTerms,
+  groupLogCodec,
+  type TableOrder,
+} from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
@@ -34,7 +39,7 @@ export async function memoryTable(
     rowCount: (): number => tries.get(table.root)?.top?.rows ?? 0,
     /** Returns the outcome, fuel and log of each transaction. */
     run: async (lines: readonly Line[], entry: 'transact' | 'step' = 'transact') => {
-      const order = {
+      const order: TableOrder = {
         writer,
         tag: 0n,
         lines: linesOf(lines.map(({ key, message }) => [key, message])),
@@ -44,9 +49,11 @@ export async function memoryTable(
         expected: null,
         budget: 0n,
         fuelMax: largeOrderLimits.fuel,
-        ...(entry === 'transact' && { entry }),
+        size: 'large',
+        entry,
       };
-      const terms = {
+      const terms: GroupTerms = {
+        allows: 'transactions',
         table: address,
         root: table.root,
         version: 1,

@@ -7,6 +7,7 @@ import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { StepReply } from '../../../protocol/execution/step.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { patchOf, type TableOutcomeSize } from '../../../protocol/table/encoding/rounds.ts';
 import type { TableWork, TransactRequest, TrieRequest } from '../../../protocol/table/host.ts';
 import {
   emptyTableList,
@@ -152,7 +153,8 @@ export class TableHost {
   }
 
   /** Applies a patch as a holder does, to a trie that is completely in memory. */
-  follow({ patch }: { readonly patch?: Uint8Array | null }): void {
+  follow(version: TableOutcomeSize): void {
+    const patch = patchOf(version);
     if (!patch) return;
     const { base, lists } = patchCodec.decode(this.get(patch));
     const { separator, top, open } = this.tries.get(base)!;

@@ -1,11 +1,8 @@
 /** A table that is converted to format 2 and gets large orders, with valid and forged proofs about it. */
+
 import { erasKey } from '../../../protocol/ledger/tables/eras.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
-import {
-  type TableHead,
-  tableHeadCodec,
-  tableKeys,
-} from '../../../protocol/ledger/tables/store.ts';
+import { type TrieHead, tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
@@ -25,6 +22,7 @@ import {
 } from '../../../protocol/receipt/table/rows-proof.ts';
 import { devWorld } from '../ledger/world.ts';
 import { proofOf } from '../receipt/state-proof-scene.ts';
+import { inFormat2 } from './tags.ts';
 import { deepChain, viewOf, witnessFor } from './trie-model.ts';
 import { bankId, TableWorld } from './world.ts';
 
@@ -50,19 +48,19 @@ export function trieScene() {
     world.step(...some.map((order) => [1, order] as const));
     world.settle(table);
   }
-  const head = world.head(table);
+  const head = inFormat2(world.head(table));
 
   const state = (key: Uint8Array, at?: Parameters<typeof proofOf>[2]): Uint8Array =>
     stateProofCodec.encode(proofOf(world, key, at));
   const record = (number: number): Uint8Array => state(tableKeys.transition(table, number));
   const headState = state(tableKeys.head(table));
   /** A proof, signed by a quorum, of a head that the ledger never had. */
-  const plantedHead = (changes: Partial<TableHead>): Uint8Array => {
+  const plantedHead = (changes: Partial<TrieHead>): Uint8Array => {
     const key = tableKeys.head(table);
     const value = tableHeadCodec.encode({ ...head, ...changes });
     return state(key, { map: mapUpdate(world.tip.map, [{ key, value }]) });
   };
-  const witness = (keys: readonly string[], { root } = head): Uint8Array =>
+  const witness = (keys: readonly string[], { root }: { root: Uint8Array } = head): Uint8Array =>
     witnessFor(world.host.tries.get(root)!, keys);
   const row = (key: string, shown = witness([key]), of = headState): Uint8Array =>
     issueTrieRowProof(of, key, shown);

@@ -11,9 +11,9 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { growingWaves } from '../../../protocol/lane/phases.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { recordCodec, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
+import { emptySize } from '../../../protocol/ledger/legacy/tables.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { emptySize } from '../../../protocol/ledger/tables/deposit.ts';
 import {
   type EndedOrder,
   type OrderStore,
@@ -43,10 +43,11 @@ import {
 } from '../../../protocol/table/encoding/change.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
-import { gatheredCodec, steppedCodec } from '../../../protocol/table/encoding/rounds.ts';
+import { gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import type { PageLimits } from '../../../protocol/table/legacy/page.ts';
+import { steppedCodec } from '../../../protocol/table/legacy/rounds.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { fakeKeys, hiddenWorld, LedgerWorld } from '../ledger/world.ts';
@@ -356,6 +357,7 @@ const lies = {
     log: { cid: bankId, bytes: 1 },
     results: [
       {
+        entry: 'step',
         failure: null,
         fuel: 2n ** 40n,
         growth: 0,

@@ -136,7 +136,7 @@ const reportShape = struct({
   bounds: boundsShape,
   verdict: oneOf(verdicts),
   /** Number of statements per law. */
-  tried: extended<Record<(typeof combineLaws)[number], number>, { encoding: number }>(
+  tried: extended<Record<(typeof combineLaws)[number], number>, [{ encoding: typeof count }]>(
     counts(combineLaws),
     { encoding: count },
   ),

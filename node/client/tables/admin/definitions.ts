@@ -1,5 +1,7 @@
 /** What the administration of a table must respect if its program is a definition. */
+
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
+import { separatorOf } from '../../../../protocol/ledger/tables/store.ts';
 import { separator } from '../../../definition/keys.ts';
 import { isDefinitionProgram } from '../../../program/kind.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
@@ -33,7 +35,7 @@ export function withProgramSeparator(
 
 /** An owner must be able to edit a table whose program is lost, so that gives no error. */
 export async function warnOfEdit(session: TableSession, head: TableHead): Promise<void> {
-  if (head.program === null || head.separator !== separator) return;
+  if (head.program === null || separatorOf(head) !== separator) return;
   const program = await programOf(session, head.program).catch(nullIfUnavailable);
   if (program === null || !isDefinitionProgram(program.bytes)) return;
   session.advise?.(

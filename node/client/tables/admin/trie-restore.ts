@@ -1,6 +1,8 @@
 /** Offers the pages of an export to a node, for a table in format 2. */
+
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
+import { separatorOf } from '../../../../protocol/ledger/tables/store.ts';
 import { isSameTrie, type TrieNode, trieOf } from '../../../../protocol/table/trie/node.ts';
 import { bucketPageGrain } from '../../../../protocol/table/trie/pages.ts';
 import { spanOf } from '../../../../protocol/table/trie/path.ts';
@@ -34,7 +36,8 @@ export async function* trieTasks(
   head: TableHead,
   copies: AsyncIterable<readonly string[]>,
 ): AsyncGenerator<PageTask> {
-  const { version, root, separator = null } = head;
+  const { version, root } = head;
+  const separator = separatorOf(head);
   const own: TrieView[] = [];
   for await (const lines of copies)
     own.push(new TrieView(separator, trieOf(rowsInPathOrder(lines, separator))));

@@ -30,12 +30,23 @@ export function groupOfBatches(
   { table, version, root, timeMs, writer, program, fuel }: GroupStart,
   batches: readonly Pick<TableBatch, 'bytes' | 'count'>[],
 ): GroupLog {
+  assert(head.format === 2, 'only a table of format 2 runs transactions');
   const { createdMs } = head;
-  assert(createdMs !== undefined, 'a table of format 2 has the time of its creation');
   const { owners } = controlOf(head);
   const free = { rate: 0n, price: 0n, room: trieBytesMax };
   return {
-    terms: { table, version, root, timeMs, ...free, format: 2, patch: null, owners, createdMs },
+    terms: {
+      table,
+      version,
+      root,
+      timeMs,
+      ...free,
+      allows: 'transactions',
+      format: 2,
+      patch: null,
+      owners,
+      createdMs,
+    },
     orders: batches.map(({ bytes, count }) => ({
       writer,
       tag: 0n,
@@ -46,6 +57,7 @@ export function groupOfBatches(
       expected: null,
       budget: 0n,
       fuelMax: fuelForTransactions(count, fuel),
+      size: 'large',
       entry: 'transact',
     })),
   };

@@ -6,7 +6,7 @@ import { runRows, type StepTally } from '../../../../protocol/table/call.ts';
 import {
   callBaseFuel,
   messageFuelMax,
-  type RoundInput,
+  type RoundTerms,
 } from '../../../../protocol/table/encoding/rounds.ts';
 import { TableFault } from '../../../../protocol/table/failure.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
@@ -122,7 +122,7 @@ async function openProgram(session: TableSession, cid: Uint8Array) {
     key: string,
     value: string,
     message: string,
-    round: Omit<RoundInput, 'each' | 'isEdit' | 'fuel'>,
+    round: Omit<RoundTerms, 'each' | 'isEdit' | 'fuel'>,
   ) => {
     const row = { key, name: JSON.stringify(key), value, messages: [message] };
     const tally: StepTally = { sent: [], refused: [], length: 0, made: 0, fuel: 0n };

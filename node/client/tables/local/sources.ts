@@ -118,7 +118,7 @@ async function findSources(
   const own = bytesOfLines(lines.slice(0, Math.max(...missing.map(({ at }) => at)) + 1));
   const limited = orders.slice(0, order.place + 1).map((one, place) => ({
     ...one,
-    ...(one.fuelMax !== undefined && { fuelMax: minBigInt(one.fuelMax, orderFuelMax) }),
+    ...(one.size === 'large' && { fuelMax: minBigInt(one.fuelMax, orderFuelMax) }),
     ...(place === order.place && { lines: own }),
   }));
   const inGroup = await runGroupLocally(session, { terms, orders: limited });

@@ -66,7 +66,7 @@ export async function proveOutcome(
   if (!(receipt instanceof Uint8Array)) throw noOutcome('expected the bytes of a receipt');
   const ended = auditedProof(session, receipt);
   if (!sameBytes(ended.table, table)) throw noOutcome('the receipt belongs to another table');
-  if (ended.kind !== 'transition' || ended.order?.outcomes === undefined)
+  if (ended.kind !== 'transition' || ended.order?.entry !== 'transact')
     throw noOutcome('the file is not the receipt of an order of transactions');
   const { record, order } = ended;
   if (order.outcomes === null) throw noOutcome('the order failed, so no message had an effect');

@@ -1,6 +1,8 @@
 /** Reads the rows with a prefix, with a proof that the client assembles from the head and witnesses. */
+
 import { assert } from '../../../../protocol/assert.ts';
 import { parseJson } from '../../../../protocol/json.ts';
+import { separatorOf } from '../../../../protocol/ledger/tables/store.ts';
 import { issueRangeProof } from '../../../../protocol/receipt/table/proof.ts';
 import {
   type KeyRange,
@@ -79,7 +81,8 @@ export async function provedRange<Value>(
     blockTimeMs,
     staleWarning,
   } = at ?? (await provedRow(session, table, '-'));
-  const { version, root, separator = null } = head;
+  const { version, root } = head;
+  const separator = separatorOf(head);
   const flaw = rangeFlaw(range, separator);
   if (flaw !== null)
     throw new TableError(separator === null ? 'TABLE_NO_SEPARATOR' : 'TABLE_RANGE', flaw);

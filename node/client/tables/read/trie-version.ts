@@ -3,6 +3,7 @@
 import { byteText } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { issueTrieRowsProof } from '../../../../protocol/receipt/table/rows-proof.ts';
+import { patchOf } from '../../../../protocol/table/encoding/rounds.ts';
 import type { TablePage } from '../../../../protocol/table/legacy/page.ts';
 import { quoted, textAt } from '../../../../protocol/table/row.ts';
 import { valueOfLine } from '../../../../protocol/table/trie/overlay.ts';
@@ -60,7 +61,7 @@ export const trieReader: FormatReader = {
     return {
       tries,
       witness: (queries) => ask.witness(table, name.version, queries),
-      writtenRows: (end) => patchedRows(before, end.patch ?? null, blobs),
+      writtenRows: (end) => patchedRows(before, patchOf(end), blobs),
     };
   },
 };

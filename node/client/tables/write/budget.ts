@@ -5,17 +5,17 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { contractsOf, machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
 import type { MachineLedger } from '../../../../protocol/ledger/machines/store.ts';
-import { tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
+import { type MeasuredSize, tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
 import { orderFee } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../../protocol/ledger/tasks/store.ts';
+import { orderSizeOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { formatOf, type TableFormat } from '../../../../protocol/table/encoding/format.ts';
 import {
   orderCharges,
   orderGrowthMax,
   orderLimitsOf,
-  type TableOrder,
 } from '../../../../protocol/table/encoding/orders.ts';
 import {
   callBaseFuel,
@@ -69,7 +69,7 @@ export function affordableBudget(
 export function orderBudget(
   session: TableSession,
   { head, status, tokens }: OrderBasis,
-  order: Pick<TableOrder, 'lines' | 'fuelMax'>,
+  { lines, fuelMax }: Pick<TableChangeOf<'order'>, 'lines' | 'fuelMax'>,
   {
     budget: given,
     concurrentCount,
@@ -79,7 +79,8 @@ export function orderBudget(
   // A lane needs at most one seat more than consensus tolerates as faulty.
   const rate = price * BigInt(Math.ceil(status.seats / 3));
   const listFuel = listFuelOf(head);
-  const growthMax = orderGrowthMax + (order.fuelMax ? lineGrowthFactor * order.lines.length : 0);
+  const order = { lines, ...orderSizeOf(fuelMax) };
+  const growthMax = orderGrowthMax + (order.size === 'large' ? lineGrowthFactor * lines.length : 0);
   const charge = (fuel: bigint, growth: number): bigint => {
     const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });
     return work + deposit;
@@ -136,7 +137,7 @@ export function budgetFor(
 export function conversionBudget(terms: Pick<BudgetTerms, 'genesis' | 'seats' | 'head'>): bigint {
   const { head } = terms;
   const round = trieRound(0n, { messages: 0, bytes: 0 }, head);
-  const converted = { ...head, pages: 0 };
+  const converted = { ...head, format: 2, pages: 0 } as const;
   return escrowsAndDeposit({ ...terms, fuel: 1n, isEdit: true }, 0, [round], converted);
 }
 
@@ -145,7 +146,7 @@ function trieWork(
   { head, fuel, isEdit }: BudgetTerms,
   rounds: ForecastRounds,
   growth: number,
-): { readonly grown: TableSize; readonly work: readonly RoundWork[] } {
+): { readonly grown: MeasuredSize; readonly work: readonly RoundWork[] } {
   const messageCount = rounds.reduce((sum, round) => sum + round.messages, 0);
   const added = Math.min(messageCount, Math.ceil(growth / rowBytesMin));
   const grown = { ...head, bytes: head.bytes + growth, rows: head.rows + added };
@@ -181,7 +182,7 @@ function escrowsAndDeposit(
   { genesis, seats, head, fuel, isEdit }: BudgetTerms,
   batchBytes: number,
   rounds: readonly RoundWork[],
-  after: TableSize,
+  after: MeasuredSize,
 ): bigint {
   const price = machinePrice({ genesis });
   // These are stubs: the escrow depends only on the fields that are set here.
@@ -190,7 +191,15 @@ function escrowsAndDeposit(
   const escrow = ({ job: { subtasks: items, fuelItem, fee } }: TableTask): bigint =>
     contractsOf(genesis).escrow({ items, fuelItem, fee, seats });
   const gather = (values: readonly Uint8Array[], bytes: number): bigint =>
-    escrow(gatherTask(ledger, any, head, { root: any, batch: null, isEach: false, values }, bytes));
+    escrow(
+      gatherTask(
+        ledger,
+        any,
+        head,
+        { format: 1, root: any, batch: null, isEach: false, values },
+        bytes,
+      ),
+    );
   // A deposit that is freed returns only at the end, so it pays for no job.
   const deposit = tableDepositOf(after, price) - head.deposit;
   let budget = gather([], batchBytes) + (deposit > 0n ? deposit : 0n);

@@ -5,13 +5,13 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
+import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import {
   notSmallCode,
   orderBytesMax,
   orderFuelMax,
   orderMessageCountMax,
   rateFuel,
-  type TableOrder,
 } from '../../../../protocol/table/encoding/orders.ts';
 import { messageFuelMax, roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
@@ -267,7 +267,7 @@ async function entryFields(
   session: TableSession,
   request: OrderRequest,
   basis: OrderBasis,
-): Promise<Pick<TableOrder, 'fuel' | 'fuelMax' | 'entry'>> {
+): Promise<Pick<TableChangeOf<'order'>, 'fuel' | 'fuelMax' | 'entry'>> {
   const { batch, entry: asked, fuelMax, concurrentCount } = request;
   const entry = await entryFor(session, basis.head, { batch, entry: asked });
   if (entry === 'transact') {

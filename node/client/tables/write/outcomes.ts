@@ -2,6 +2,7 @@
 
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
+import { outcomesRootOf } from '../../../../protocol/table/encoding/orders.ts';
 import { InvalidRow } from '../../../../protocol/table/row.ts';
 import {
   type OrderOutcomes,
@@ -28,8 +29,8 @@ export async function provedOutcomes(
   table: Uint8Array,
   { record: { writer, tag }, order }: ProvedRecord,
 ): Promise<OrderOutcomes | null> {
-  if (!order?.outcomes) return null;
-  const root = order.outcomes;
+  const root = outcomesRootOf(order);
+  if (root === null) return null;
   return checkedAnswer(ask, async ({ orderOutcomes }) => {
     const given = tryDecode(orderOutcomesCodec, await orderOutcomes(table, writer, `${tag}`));
     if (given === null || !hasRoot(given, root))

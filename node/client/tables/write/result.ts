@@ -90,7 +90,7 @@ export function isFailure({ cause = 'refused' }: TableRefusal): boolean {
 }
 
 export function isOfTransactions({ order }: ProvedRecord): boolean {
-  return order?.outcomes !== undefined;
+  return order?.entry === 'transact';
 }
 
 export function namesBatch({ record }: ProvedRecord, { bytes }: TableBatch): boolean {

@@ -1,7 +1,7 @@
 /** Reads the parts of a step and their pages in large batches, because a part has only a few pages. */
 import type { Hex } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
-import { roundPartCodec } from '../../../../protocol/table/encoding/rounds.ts';
+import { roundPartCodec } from '../../../../protocol/table/legacy/rounds.ts';
 import { leaseName } from '../shelf/leases.ts';
 import { askedPageCountMax } from '../shelf/requests.ts';
 import type { WantedPage } from '../supply.ts';

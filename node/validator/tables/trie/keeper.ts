@@ -7,9 +7,11 @@
  * - `survey.ts` asks the holders what they have, before a node gives up patches or buckets.
  * - `store/trie-store.ts` stores the buckets.
  */
+
 import { hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import {
+  separatorOf,
   type TableHead,
   type TableStore,
   tableStore,
@@ -93,7 +95,7 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
   /** The last final version whose patches have been applied. */
   const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root' | 'transitions'>>();
   const versionsOf: TrieKeeper['versionsOf'] = async (table) => {
-    const versions = await store.open(table, headOf(table).separator ?? null);
+    const versions = await store.open(table, separatorOf(headOf(table)));
     const sizes = [headOf(table), storingOf(final(), table), reached.get(versions)];
     versions.needed = sizes.flatMap((size) => size?.root ?? []);
     return versions;
@@ -219,12 +221,11 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
   const ownView = async ({ table, root, state, isLane }: Omit<TrieRead, keyof FetchTimeouts>) => {
     const head = state.head(table).get();
     if (head === null || formatOf(head) === 1) return null;
-    const separator = head.separator ?? null;
+    const separator = separatorOf(head);
     if (sameBytes(root, trieRoot(separator, null))) return new TrieView(separator, null);
     // In a lane's state, the address can belong to an earlier or a later table.
     const stored = finalState().head(table).get();
-    if (stored === null || stored.isDeleted || (stored.separator ?? null) !== separator)
-      return null;
+    if (stored === null || stored.isDeleted || separatorOf(stored) !== separator) return null;
     const of = await following(table);
     if (sameBytes(root, head.root) && of.versions.get(root) === null)
       await follower.reach(of, head);

@@ -1,6 +1,7 @@
 // Goal: `outcome` says that a request has expired only if that is certain, and deadlines ignore the clock.
 // Method: a ledger that advances block by block, behind a node that serves real proofs of any height. A
 // deposit to the marker's row stands for the request.
+
 import { afterEach, expect, test, vi } from 'vitest';
 import { createClient } from '../../../../node/client/http/http.ts';
 import { createPasskey } from '../../../../node/client/requests/passkeys.ts';
@@ -21,6 +22,7 @@ import { issueTrieRowProof } from '../../../../protocol/receipt/table/proof.ts';
 import { devWorld } from '../../../support/ledger/world.ts';
 import { proofOf } from '../../../support/receipt/state-proof-scene.ts';
 import { installAuthenticator } from '../../../support/tables/authenticator.ts';
+import { inFormat2 } from '../../../support/tables/tags.ts';
 import { witnessFor } from '../../../support/tables/trie-model.ts';
 import { TableWorld } from '../../../support/tables/world.ts';
 
@@ -64,7 +66,7 @@ async function scene(separator: string | null = '/') {
   const node = createClient({ url: 'http://localhost', fetch });
   const table = await openRequests({ node, trust: 'dev', table: hex(address) });
   const start = (request: SignedRequest): void => {
-    const scope = { table: table.address, createdMs: world.head(address).createdMs! };
+    const scope = { table: table.address, createdMs: inFormat2(world.head(address)).createdMs };
     const line = [markerKeyOf(scope, request), { kind: 'deposit', cents: 1 }];
     expect(world.step([1, world.order(address, [line])])).toEqual([null]);
     expect(world.orders(address).group().get()).not.toBeNull();

@@ -1,11 +1,13 @@
 // Goal: with large orders, a writer soon fills the table's queue, declares realistic fuel, adapts to a slow
 // line, and gives every message its own outcome.
 // Method: a model of a table with the limits of a large order, behind a line, in virtual time.
+
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { AppliedBatch } from '../../../../node/client/tables/write/apply.ts';
 import { openWriter, type WriterParts } from '../../../../node/client/tables/writer/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
+import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
 import { orderLimitsOf } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
@@ -33,7 +35,7 @@ function modelTable(bytesPerMs = Infinity) {
     const lines = linesOfBytes(bytes).map((line) => JSON.parse(line) as [string, Asked]);
     const sum = (field: keyof typeof usual) =>
       lines.reduce((all, [, one]) => all + (one[field] ?? usual[field]), 0);
-    const limits = orderLimitsOf(fuelMax === undefined ? {} : { fuelMax });
+    const limits = orderLimitsOf(orderSizeOf(fuelMax));
     const fail = (code: string, fuel: number, place = {}) => {
       seen.failures++;
       onFuel?.(fuel);

@@ -13,7 +13,7 @@ import {
 import { formatSnapshot } from '../../../../node/extras/simulate/snapshot.ts';
 import { gossip, handshake } from '../../../../programs/machines/people/simulation.ts';
 import { latest, sum } from '../../../../protocol/collections/algebras.ts';
-import { emptySize } from '../../../../protocol/ledger/tables/deposit.ts';
+import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
 import { tableHeadCodec, tableKeys } from '../../../../protocol/ledger/tables/store.ts';
 import { emptyMap, mapUpdate } from '../../../../protocol/merkle/map.ts';
 

@@ -14,7 +14,7 @@ import { bodiesPage } from '../../../../packaging/reference/http-bodies.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { CodecError } from '../../../../protocol/codec/error.ts';
 import { type Shape, uint, type Wire } from '../../../../protocol/codec/schema.ts';
-import { emptySize } from '../../../../protocol/ledger/tables/deposit.ts';
+import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
 import { tableHeadCodec, tableKeys } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { mapUpdate } from '../../../../protocol/merkle/map.ts';

@@ -8,7 +8,7 @@ import { guardedApp } from '../../../../node/validator/api/app.ts';
 import type { ApiParts } from '../../../../node/validator/api/dependencies.ts';
 import { tableRoutes } from '../../../../node/validator/api/tables.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
-import { emptySize } from '../../../../protocol/ledger/tables/deposit.ts';
+import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
 import { tableHeadCodec, tableKeys } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { emptyMap, mapUpdate } from '../../../../protocol/merkle/map.ts';

@@ -6,7 +6,7 @@ import { guardedApp } from '../../../../node/validator/api/app.ts';
 import type { ApiParts } from '../../../../node/validator/api/dependencies.ts';
 import { tableRoutes } from '../../../../node/validator/api/tables.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import { emptySize } from '../../../../protocol/ledger/tables/deposit.ts';
+import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
 import { tableHeadCodec, tableKeys } from '../../../../protocol/ledger/tables/store.ts';
 import { emptyMap, mapUpdate } from '../../../../protocol/merkle/map.ts';
 import { ask } from '../../../support/nodes/api.ts';

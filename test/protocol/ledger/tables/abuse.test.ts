@@ -116,7 +116,7 @@ test('an edit of each row pays for the rows that it writes', () => {
     world.apply(table, rows, { isEdit: true });
     const { root, pages, bytes } = world.head(table);
     const run = { round: 1, each: `"${'x'.repeat(length)}"`, isEdit: true, fuel: 1n };
-    const input = { root, batch: null, isEach: true, values: [] };
+    const input = { format: 1, root, batch: null, isEach: true, values: [] } as const;
     const { gathered } = world.host.run(gather(input));
     expect(gathered).toMatchObject({ kind: 'done', pages, bytes });
     const ledger = machineLedger(new StateCursor(world.tip.map), world.tip.header, world.rules);

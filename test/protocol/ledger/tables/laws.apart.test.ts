@@ -2,11 +2,11 @@
 // Method: plant a bug in the rules, and run seeded table lifetimes until one breaks the law.
 import { afterEach, expect, test, vi } from 'vitest';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
-import { steppedCodec } from '../../../../protocol/table/encoding/rounds.ts';
 import { tableFailure } from '../../../../protocol/table/failure.ts';
 import { gather } from '../../../../protocol/table/format.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
 import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
+import { steppedCodec } from '../../../../protocol/table/legacy/rounds.ts';
 import { readRound } from '../../../../protocol/table/messages.ts';
 import { loadCutFile } from '../../../support/cut-file.ts';
 import { liveTable, tableLaws } from '../../../support/tables/laws.ts';
@@ -100,7 +100,13 @@ test.each([
 ])('if lanes fail at parts %i, %i and %i, the lowest part is reported', (...parts) => {
   const host = new TableHost();
   const values = failedLanes(host, parts);
-  const input = { root: emptyTableList.cid, batch: null, isEach: false, values };
+  const input = {
+    format: 1,
+    root: emptyTableList.cid,
+    batch: null,
+    isEach: false,
+    values,
+  } as const;
   expect(host.run(gather(input, smallPages)).gathered).toMatchObject({
     failure: { code: 'PART_2' },
   });

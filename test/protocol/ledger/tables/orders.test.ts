@@ -6,9 +6,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { offerSeat } from '../../../../protocol/account/seat.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
+import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { emptySize, tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
+import { tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
 import { keptOutcomes, orderFeePrices } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import {
   appendOrder,

@@ -7,9 +7,9 @@ import { sortedAccounts } from '../../../../node/client/tables/admin/owners.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
+import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { emptySize } from '../../../../protocol/ledger/tables/deposit.ts';
 import { erasKey, tableErasCodec } from '../../../../protocol/ledger/tables/eras.ts';
 import {
   appendOrder,
@@ -26,7 +26,11 @@ import {
   rerunRecord,
 } from '../../../../protocol/receipt/table/rerun.ts';
 import type { TableChange, TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
-import { groupLogCodec, groupResultCodec } from '../../../../protocol/table/encoding/orders.ts';
+import {
+  groupLogCodec,
+  groupResultCodec,
+  outcomesRootOf,
+} from '../../../../protocol/table/encoding/orders.ts';
 import {
   type Gathered,
   gatheredCodec,
@@ -40,6 +44,7 @@ import { switchItem } from '../../../support/ledger/rules-switch.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { centsOf, linesOf } from '../../../support/tables/model.ts';
+import { inFormat2 } from '../../../support/tables/tags.ts';
 import { definedTrie, numberedRows } from '../../../support/tables/trie-model.ts';
 import { bankId, endOf, smallPages, TableWorld } from '../../../support/tables/world.ts';
 
@@ -150,7 +155,7 @@ describe('format 2', () => {
       // These make versions, but change no row.
       apply(order(1, [['nobody', { kind: 'touch' }]]));
       world.apply(table, [['nobody', null]], { isEdit: true });
-      let { patch } = world.head(table);
+      let { patch } = inFormat2(world.head(table));
       for (const root of roots.slice(0, -1).reverse()) {
         const { base, previous } = patchCodec.decode(world.host.get(patch!));
         expect(base).toEqual(root);
@@ -173,9 +178,9 @@ describe('format 2', () => {
     begin({ separator: null, lossExponent: 1 }, {}, 40);
     world.step(order(1, deposits(), large));
     world.settle(table, 'storing');
-    expect(world.head(table).patch).toBeNull();
+    expect(inFormat2(world.head(table)).patch).toBeNull();
     expect([ends(), rows().size]).toEqual([['done'], 1]);
-    expect(world.head(table).patch).toHaveLength(36);
+    expect(inFormat2(world.head(table)).patch).toHaveLength(36);
   });
 
   test('the holders of a group get the same time, however large the table is', () => {
@@ -237,6 +242,7 @@ describe('a conversion', () => {
       ...before,
       createdMs: expect.toSatisfy((ms) => ms > world.records(table).at(-1)!.timeMs),
       root: definedTrie(kept, null).root,
+      format: 2,
       pages: 0,
       version: 3,
       transitions: 3,
@@ -266,7 +272,9 @@ describe('a conversion', () => {
   test('of an empty table needs no patch', () => {
     send(0, world.conversion(table));
     expect([ends(), apply(order(1)), rows().size]).toEqual([['done'], ['done'], 1]);
-    expect(patchCodec.decode(world.host.get(world.head(table).patch!)).previous).toBeNull();
+    expect(
+      patchCodec.decode(world.host.get(inFormat2(world.head(table)).patch!)).previous,
+    ).toBeNull();
   });
 
   test('needs the threshold of owners, and is not approved by an edit', () => {
@@ -315,7 +323,8 @@ describe('a conversion', () => {
 
 describe('a value that a captured lane has changed', () => {
   type Change = (value: Record<string, unknown>) => object;
-  const withoutPatch: Change = ({ patch: _, ...value }) => value;
+  const withoutPatch: Change = (value) => ({ ...value, format: 1 });
+  const withPatch: Change = (value) => ({ ...value, format: 2, patch: null });
   const withResult =
     (changes: object): Change =>
     (value) => ({
@@ -332,10 +341,10 @@ describe('a value that a captured lane has changed', () => {
 
   test.each<[name: string, version: number, format: 1 | 2, Change]>([
     ['no pages', 5, 1, (value) => ({ ...value, pages: 0 })],
-    ['a patch', 5, 1, (value) => ({ ...value, patch: null })],
+    ['a patch', 5, 1, withPatch],
     ['too many bytes', 5, 1, (value) => ({ ...value, bytes: 2 ** 32 + 1 })],
-    ['the fields of format 2', 5, 1, (value) => ({ ...value, pages: 0, patch: null })],
-    ['the fields of format 2', 6, 1, (value) => ({ ...value, pages: 0, patch: null })],
+    ['the fields of format 2', 5, 1, (value) => withPatch({ ...value, pages: 0 })],
+    ['the fields of format 2', 6, 1, (value) => withPatch({ ...value, pages: 0 })],
     ['pages', 6, 2, (value) => ({ ...value, pages: 1 })],
     ['no patch', 6, 2, withoutPatch],
     ['too many bytes', 6, 2, (value) => ({ ...value, bytes: 2 ** 44 + 1 })],
@@ -495,7 +504,7 @@ describe('rules 5', () => {
     let sent = 0;
     for (; sent < 20 && !isClosed(world.tip); sent++) world.step(order(1));
     expect(world.block([switchItem(world, { version: 6 })])).toEqual([]);
-    expect(world.orders(table).group().get()!.terms).not.toHaveProperty('format');
+    expect(world.orders(table).group().get()!.terms.allows).toBe('small');
     expect(world.step([0, world.conversion(table)], order(2, deposits(40), large))).toEqual([
       null,
       null,
@@ -542,7 +551,11 @@ test.each(formats)(
     }
     const [entry] = orders;
     expect(
-      isConfirmed({ table, record: entry!.record, order: { ...entry!, fuelMax: 2n ** 31n } }),
+      isConfirmed({
+        table,
+        record: entry!.record,
+        order: { ...entry!, size: 'large', fuelMax: 2n ** 31n },
+      }),
     ).toBe(false);
   },
 );
@@ -566,7 +579,7 @@ describe('an order of transactions', () => {
     world.step(waiting, [0, { kind: 'delete', table }]);
     world.settle(table);
     expect(endOf(world.outcome(...waiting)!.record)).toBe('TABLE_DELETED');
-    expect(world.outcome(...waiting)!.outcomes).toBeNull();
+    expect(world.outcome(...waiting)).toMatchObject({ entry: 'transact', outcomes: null });
   });
 
   test('ends with the root of its outcomes, which its group logs, and other orders have none', () => {
@@ -584,9 +597,10 @@ describe('an order of transactions', () => {
     expect(apply(...sent)).toEqual(['done', 'done', 'TABLE_NOT_SMALL']);
     const [done, stepped, failed] = sent.map((one) => world.outcome(...one)!);
     const log = groupLogCodec.decode(world.host.get(done!.log!.cid));
-    expect(done!.outcomes).toEqual(outcomesRoot(linesOf(lines), log.outcomes![done!.place]!));
+    expect(outcomesRootOf(done)).toEqual(outcomesRoot(linesOf(lines), log.outcomes![done!.place]!));
     expect(done!.record).toMatchObject({ round: 1, messages: 3, refused: 1, refusals: null });
-    expect(['outcomes' in stepped!, failed!.outcomes]).toEqual([false, null]);
+    expect(stepped).not.toHaveProperty('outcomes');
+    expect(failed).toMatchObject({ entry: 'transact', outcomes: null });
     expect(repliesOf(sent[0]!).map((reply) => reply.before)).toEqual([null, undefined, 1]);
   });
 

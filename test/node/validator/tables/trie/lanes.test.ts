@@ -1,6 +1,7 @@
 // Goal: a lane on a seat's store has the reference's result, even if chunks are lost or move meanwhile.
 // The seat does not compute that update again, and no lane waits for relocation.
 // Method: run groups and bulk batches on the real keeper, and on a host that has only witnesses.
+
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
 import { transactInSandbox } from '../../../../../node/program/transact-host.ts';
@@ -23,6 +24,7 @@ import {
   TableHistory,
 } from '../../../../support/tables/lone-keeper.ts';
 import { TableHost } from '../../../../support/tables/model.ts';
+import { inFormat2 } from '../../../../support/tables/tags.ts';
 import { numberedRows } from '../../../../support/tables/trie-model.ts';
 
 const account = { cents: 50, seen: 0 };
@@ -64,7 +66,7 @@ async function filledSeat() {
     for (const [name, blob] of host.blobs) history.blobs.set(name, blob);
     history.view = host.tries.get(size.root)!;
     history.views.set(hex(size.root), history.view);
-    const { root, rows, bytes, patch = null } = size;
+    const { root, rows, bytes, patch } = inFormat2(size);
     history.head = { ...history.head, root, rows, bytes, patch, version: 2 };
     expect(await seat.keeper.hold(seat.table, history.head)).toBe(true);
     expect(await seat.lines()).toEqual(linesIn(history.view));

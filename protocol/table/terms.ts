@@ -1,0 +1,45 @@
+/** The rules of a group that depend on which orders its terms allow. */
+import { mark } from '../assert.ts';
+import { minBigInt, total } from '../big-integers.ts';
+import type { GroupTerms } from './encoding/orders.ts';
+import {
+  type GroupResult,
+  largeGroupLimits,
+  orderLimitsOf,
+  type TableOrder,
+} from './encoding/orders.ts';
+import { smallGroupRules } from './legacy/small-groups.ts';
+import { largeOrderLimits } from './limits.ts';
+
+export type GroupRules = {
+  /** A group starts no further order once it has reached one of these. */
+  readonly limits: { readonly fuel: bigint; readonly pages: number; readonly rowBytes: number };
+  /** How much fuel a round may spend on reading rows, if its order has `left`. */
+  readonly readAllowance: (left: bigint) => bigint;
+  /** The units of time that the deadlines of its job allow for these orders. */
+  readonly timeUnits: (orders: readonly TableOrder[]) => number;
+  /** Whether the orders could have this result. Its encoding is wide enough for any rules. */
+  readonly allowsResult: (result: GroupResult) => boolean;
+};
+
+/** Deadlines allow one unit of time for each such amount of declared fuel. */
+const timedFuel = 2n ** 30n;
+
+const largeGroupRules: GroupRules = {
+  limits: largeGroupLimits,
+  readAllowance: (left) => left,
+  /** @see spec/protocol/orders.md Z122 */
+  timeUnits: (orders) => {
+    mark('Z122');
+    const declared = total(orders.map((order) => orderLimitsOf(order).fuel));
+    const most = largeGroupLimits.fuel + largeOrderLimits.fuel;
+    return Number(minBigInt(declared, most) / timedFuel);
+  },
+  allowsResult: () => true,
+};
+
+export const groupRules: Readonly<Record<GroupTerms['allows'], GroupRules>> = {
+  small: smallGroupRules,
+  large: largeGroupRules,
+  transactions: largeGroupRules,
+};
