@@ -10,7 +10,7 @@ import { verify } from '../../node/client/index.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
 import { upgradeMirror } from '../../node/mirror/schema.ts';
 import { openTableJournal } from '../../node/validator/tables/journal/journal.ts';
-import { readLeasedPages } from '../../node/validator/tables/legacy/page-differences.ts';
+import { readLeasedPages } from '../../node/validator/tables/shelf/disk.ts';
 import { extentEnd, PageFiles } from '../../node/validator/tables/shelf/files.ts';
 import { PageLeases } from '../../node/validator/tables/shelf/leases.ts';
 import { unhex } from '../../protocol/bytes.ts';

@@ -57,7 +57,8 @@ function scene(steps: readonly Step[], terms: { separator?: string } = {}) {
   const read = (from?: RowPosition, behavior: Behavior = {}) => {
     const { limits = noLimits, lost, lie = (answer) => answer } = behavior;
     const isLost = (root: Uint8Array) => lost !== undefined && sameBytes(root, rootOf(lost));
-    const tables: Pick<NodeTables, 'read' | 'openTrie'> = {
+    const tables: Pick<NodeTables, 'read' | 'readPage' | 'openTrie'> = {
+      readPage: async (_, { cid }) => (isLost(cid) ? null : host.get(cid)),
       read: async (_, { cid }) => (isLost(cid) ? null : host.get(cid)),
       openTrie: async ({ root, queries }) => (isLost(root) ? null : host.view(root, queries)),
     };
@@ -175,11 +176,11 @@ test('in a table with 10,000 versions, the search goes back in steps to the olde
   const head = { ...world.head(table), version: 10_000, transitions: 10_000 };
   const oldest = head.transitions - transitionCountMax;
   const transition = (_: Uint8Array, number: number) => ({
-    get: () => (number < oldest ? null : { ...first!, number, version: number, root }),
+    existing: () => (number < oldest ? null : { ...first!, number, version: number, root }),
   });
   const store = { transition } as typeof world.store;
-  const read: NodeTables['read'] = async (_, { cid }) => world.host.get(cid);
-  const reader = tableReader({ tables: { read } } as ApiParts['node']);
+  const read = async (_: Uint8Array, { cid }: { readonly cid: Uint8Array }) => world.host.get(cid);
+  const reader = tableReader({ tables: { read, readPage: read } } as unknown as ApiParts['node']);
   const search = (before: number) =>
     searchRowChanges(reader, { store, table, head, key, before }, signal, {
       transitions: 1_024,

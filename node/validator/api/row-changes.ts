@@ -7,8 +7,7 @@ import type {
 import { type RowChangesView, rowChangeCountMax } from '../../api-schema/routes/tables.ts';
 import { immediate } from '../../base/async.ts';
 import { ApiServerError } from './error.ts';
-import { oldestRecord, type tableReader } from './table-pages.ts';
-import { readRow } from './table-row.ts';
+import { oldestRecord, type TableReader } from './table-pages.ts';
 
 /** One request ends at either limit. Its work does not depend on how many rows a version has changed. */
 export const searchLimits = { transitions: 1_024, ms: 1_000 };
@@ -23,15 +22,15 @@ export type RowSearch = {
 };
 
 export async function searchRowChanges(
-  reader: ReturnType<typeof tableReader>,
+  reader: TableReader,
   { store, table, head, key, before }: RowSearch,
   signal: AbortSignal,
   limits = searchLimits,
 ): Promise<RowChangesView> {
   const endMs = performance.now() + limits.ms;
-  const recordAt = (number: number): TransitionRecord => store.transition(table, number).get()!;
+  const recordAt = (number: number): TransitionRecord => store.transition(table, number).existing();
   const valueAt = async (root: Uint8Array): Promise<string> =>
-    (await readRow(reader, { table, head: { ...head, root }, key }, signal)).value();
+    (await reader.of({ root }).row({ table, head: { ...head, root }, key }, signal)).value();
   const changes: number[] = [];
   const start = Math.min(before, head.transitions);
   let reached = start;

@@ -15,7 +15,6 @@ import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { json, type Route, route } from './route.ts';
 import { tableReader } from './table-pages.ts';
-import { firstKeys, isFilledPrefix, readRow } from './table-row.ts';
 
 const searchCountMax = 2;
 /** The number of matches of each kind. */
@@ -45,16 +44,17 @@ export function searchRoute({ node }: ApiParts): Route {
     signal: AbortSignal,
   ): Promise<readonly SearchResult[]> => {
     const of = { table: table.address, head: headOf(node, table.address)! };
-    const sample = await firstKeys(reader, of, signal);
+    const rows = reader.of(of.head);
+    const sample = await rows.firstKeys(of, signal);
     const prefixes = new Set(sample.flatMap((key) => /^[^/:]{1,32}[/:]/.exec(key)?.[0] ?? []));
     const found: SearchResult[] = [];
     const sampled = [...prefixes].slice(0, rowSearch.prefixCountMax);
     for (const prefix of new Set(['', ...ledgerPrefixes, ...sampled])) {
       const key = prefix + text;
       if (Buffer.byteLength(key) > rowKeyBytesMax) continue;
-      if ((await readRow(reader, { ...of, key }, signal)).value() !== 'null')
+      if ((await rows.row({ ...of, key }, signal)).value() !== 'null')
         found.push({ ...tableResult(node, table), kind: 'row', key });
-      if (await isFilledPrefix(reader, { ...of, key }, signal))
+      if (await rows.isFilledPrefix({ ...of, key }, signal))
         found.push({ ...tableResult(node, table), kind: 'range', key });
     }
     return found;

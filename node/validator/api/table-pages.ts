@@ -1,86 +1,30 @@
-/** Reads the versions of tables for the API: their roots, their lists of pages, and the pages. */
+/** Reads the versions of tables for the API: finds their roots, and chooses the reader for their format. */
 
-import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import type { Digest } from '../../../protocol/crypto/hash.ts';
+import { sameBytes, unhex } from '../../../protocol/bytes.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
   type TableHead,
   type TableStore,
   type TransitionRecord,
+  tableStore,
   transitionCountMax,
 } from '../../../protocol/ledger/tables/store.ts';
-import { recent } from '../../../protocol/lru.ts';
-import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
-import { leafHash } from '../../../protocol/merkle/list.ts';
-import {
-  type LeafHasher,
-  type ListTree,
-  listTreeStretches,
-  treeProof,
-} from '../../../protocol/merkle/tree.ts';
-import { mapPaced, type Paced } from '../../../protocol/pace.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
-import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { formatOf, type TableFormat } from '../../../protocol/table/encoding/format.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
-import {
-  decodePageList,
-  emptyTableList,
-  indexPages,
-  pageCodec,
-  type TablePage,
-} from '../../../protocol/table/legacy/page.ts';
+import type { TablePage } from '../../../protocol/table/legacy/page.ts';
 import { placeOf } from '../../../protocol/table/legacy/step.ts';
-import { nodeWork, TrieNode } from '../../../protocol/table/trie/node.ts';
-import {
-  linesOfPage,
-  outlineQuery,
-  pageOfSubtree,
-  pageQuery,
-} from '../../../protocol/table/trie/pages.ts';
-import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
-import { runInSlices, turns, withTimeout } from '../../base/async.ts';
 import type { WantedTrie } from '../tables/node-tables.ts';
 import { type Eviction, retiredMs } from '../tables/shelf/shelf.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
+import { listVersionReader, type RouteFetch } from './legacy/table-list.ts';
 import { resumableWork } from './resumable.ts';
-
-/** Number of cached page lists. The list for a million rows has about a thousand entries. */
-const listCountMax = 8;
-
-export type PageList = {
-  readonly bytes: Uint8Array;
-  readonly pages: readonly TablePage[];
-  /** The index of the page that contains a path. */
-  readonly find: (path: Uint8Array) => number;
-  /** The Merkle path of a page's entry. */
-  readonly prove: (index: number) => Promise<Digest[]>;
-};
-
-/** The pages of a version, in the order of their prefixes. In format 2, each is described only on demand. */
-export type IndexedPages = Pick<readonly TablePage[], 'length' | 'at'>;
-
-function* readOutline(view: TrieView): Paced<IndexedPages> {
-  const pieces = yield* view.pacedPieces(outlineQuery);
-  return pagesOfStubs(yield* mapPaced(pieces, (piece) => TrieNode.stub(piece), nodeWork));
-}
-
-function pagesOfStubs(stubs: readonly TrieNode[]): IndexedPages {
-  return { length: stubs.length, at: (index) => stubs[index] && pageOfSubtree(stubs[index]) };
-}
-
-function* readList(root: Uint8Array, bytes: Uint8Array): Paced<PageList> {
-  const pages = yield* decodePageList(root, bytes);
-  const hashLeaf: LeafHasher = (index, target, at) =>
-    target.set(leafHash(pageCodec.encode(pages[index]!)), at);
-  let tree: Promise<ListTree> | undefined;
-  const prove: PageList['prove'] = async (index) => {
-    tree ??= runInSlices(listTreeStretches(pages.length, hashLeaf));
-    return treeProof(await tree, index, hashLeaf);
-  };
-  return { bytes, pages, find: yield* indexPages(pages), prove };
-}
+import { provided, trieVersionReader } from './table-trie.ts';
+import { workView } from './table-work-view.ts';
+import type { IndexedPages, VersionReader } from './version-reader.ts';
 
 /** Whether a version has a page with the same prefix and rows. */
 export function hasPage(pages: IndexedPages, { prefix, cid }: TablePage): boolean {
@@ -100,8 +44,8 @@ export function retentionOf(
   timeMs: number,
   eviction: Eviction | null,
 ): TableView['retention'] {
-  const oldest = oldestRecord(store.head(table).get()!);
-  const recordMs = oldest === 0 ? 0 : store.transition(table, oldest).get()!.timeMs;
+  const oldest = oldestRecord(store.head(table).existing());
+  const recordMs = oldest === 0 ? 0 : store.transition(table, oldest).existing().timeMs;
   const evictedMs = eviction?.timeMs ?? 0;
   const sinceMs = Math.max(recordMs, evictedMs);
   if (sinceMs <= Math.max(0, timeMs - retiredMs)) return undefined;
@@ -118,7 +62,7 @@ export function rootOfVersion(
   version: number,
 ): Uint8Array | null {
   if (version === head.version) return head.root;
-  const recordAt = (number: number): TransitionRecord => store.transition(table, number).get()!;
+  const recordAt = (number: number): TransitionRecord => store.transition(table, number).existing();
   let low = oldestRecord(head);
   let high = head.transitions;
   while (low < high) {
@@ -130,99 +74,63 @@ export function rootOfVersion(
   return first?.version === version ? first.root : null;
 }
 
+export type TableReader = ReturnType<typeof tableReader>;
+
+export function unknown(what: string): never {
+  throw new ApiServerError({ code: 'API_TABLE_UNKNOWN', what });
+}
+
+/** A table in the last final state. @throws ApiServerError API_TABLE_UNKNOWN */
+export function tableAt(node: ApiParts['node'], address: string) {
+  const { header, map } = node.state().final;
+  const cursor = new StateCursor(map);
+  const store = tableStore(cursor);
+  const table = unhex(address)!;
+  const head = store.head(table).get() ?? unknown(`no table at ${address}`);
+  const retention = () => retentionOf(store, table, header.timeMs, node.tables.eviction(table));
+  const work = () => workView(cursor, table, node.tables.ownParts);
+  return { header, cursor, store, table, head, retention, work };
+}
+
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export function tableReader({ tables }: ApiParts['node']) {
-  const outlines = recent<IndexedPages>(listCountMax);
-  /** A listing has the upper part of a trie in memory, so those of one table run in turn. */
-  const listings = turns();
-  const lists = recent<PageList>(listCountMax);
   const resume = resumableWork<Uint8Array | null>('fetching the page', workMsMax);
-  const read = async (
-    table: Uint8Array,
-    wanted: Parameters<typeof tables.read>[1],
-    signal: AbortSignal,
-  ): Promise<Uint8Array> => {
-    const bytes = await resume(cidView(wanted.cid), signal, (stop) =>
-      tables.read(table, wanted, stop).catch((error: unknown) => {
+  const fetch: RouteFetch = async (cid, signal, read) => {
+    const bytes = await resume(cidView(cid), signal, (stop) =>
+      read(stop).catch((error: unknown) => {
         if (stop.aborted) return null;
         throw error;
       }),
     );
     if (bytes !== null) return bytes;
-    throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(wanted.cid) });
+    throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(cid) });
   };
-  const provided = async <T>(
-    { root }: Pick<WantedTrie, 'root'>,
-    work: Promise<T | null>,
-  ): Promise<T> => {
-    const found = await withTimeout(work, workMsMax, () => {
-      throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'fetching the rows' });
-    });
-    if (found !== null) return found;
-    throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(root) });
-  };
-  const trie = (asked: WantedTrie, signal: AbortSignal): Promise<TrieView> =>
-    provided(asked, tables.openTrie(asked, signal));
-  const outline = async (
-    table: Uint8Array,
-    root: Uint8Array,
-    signal: AbortSignal,
-  ): Promise<IndexedPages | null> => {
-    const known = outlines.get(hex(root));
-    if (known !== undefined || signal.aborted) return known ?? null;
-    const view = await tables.openTrie({ table, root, queries: [outlineQuery] }, signal);
-    const pages = view && (await runInSlices(readOutline(view)));
-    if (pages !== null) outlines.set(hex(root), pages);
-    return pages;
-  };
-  const reader = {
-    trie,
+  const read = (table: Uint8Array, cid: Uint8Array, bytesMax: number, signal: AbortSignal) =>
+    fetch(cid, signal, (stop) => tables.read(table, { cid, bytesMax }, stop));
+  const readers = {
+    1: listVersionReader(tables, fetch),
+    2: trieVersionReader(tables),
+  } satisfies Record<TableFormat, VersionReader>;
+  return {
+    of: (version: { readonly root: Uint8Array }): VersionReader => readers[formatOf(version)],
     witness: (asked: WantedTrie, signal: AbortSignal): Promise<Uint8Array> => {
-      if (formatOf(asked) === 1) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 1 });
+      requireFormat(asked, 2);
       return provided(asked, tables.witness(asked, signal));
     },
-    /** The pages of a version in either format. */
-    pages: async (
-      table: Uint8Array,
-      root: Uint8Array,
-      signal: AbortSignal,
-    ): Promise<IndexedPages> => {
-      if (formatOf({ root }) === 1) return (await reader.list(table, root, signal)).pages;
-      return (
-        outlines.get(hex(root)) ??
-        provided(
-          { root },
-          listings.exclusive(hex(table), () => outline(table, root, signal)),
-        )
-      );
-    },
-    list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal): Promise<PageList> => {
-      if (formatOf({ root }) === 2)
-        throw new ApiServerError({ code: 'API_TABLE_FORMAT', format: 2 });
-      const known = lists.get(hex(root));
-      if (known !== undefined) return known;
-      const bytes = sameBytes(root, emptyTableList.cid)
-        ? emptyTableList.bytes
-        : await read(table, { cid: root, prefix: null, bytesMax: listBlobBytesMax }, signal);
-      const list = await runInSlices(readList(root, bytes));
-      lists.set(hex(root), list);
-      return list;
-    },
-    page: async (table: Uint8Array, root: Uint8Array, page: TablePage, signal: AbortSignal) => {
-      const { cid, prefix, bytes } = page;
-      if (formatOf({ root }) === 2)
-        return linesOfPage(await trie({ table, root, queries: [pageQuery(page)] }, signal), page);
-      return bytes === 0
-        ? new Uint8Array(0)
-        : read(table, { cid, prefix, bytesMax: bytes }, signal);
+    list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal) => {
+      requireFormat({ root }, 1);
+      return readers[1].list(table, root, signal);
     },
     program: (table: Uint8Array, cid: Uint8Array, signal: AbortSignal) =>
-      read(table, { cid, prefix: null, bytesMax: programBytesMax }, signal),
+      read(table, cid, programBytesMax, signal),
     /** Refusals, a batch or a log. */
     blob: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
-      cid === null
-        ? new Uint8Array(0)
-        : read(table, { cid, prefix: null, bytesMax: roundBytesMax }, signal),
+      cid === null ? new Uint8Array(0) : read(table, cid, roundBytesMax, signal),
   };
-  return reader;
+}
+
+/** For a route that only one format has. */
+function requireFormat(version: { readonly root: Uint8Array }, wanted: TableFormat): void {
+  const format = formatOf(version);
+  if (format !== wanted) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format });
 }

@@ -1,4 +1,4 @@
-/** The read-only routes for tables, their transitions, rows and pages. Changes go through transactions. */
+/** The read-only routes for tables, their transitions, orders and rows. Changes go through transactions. */
 
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
@@ -15,7 +15,6 @@ import {
   type TransitionRecord,
   tableHeadCodec,
   tableKeys,
-  tableStore,
   transitionCodec,
 } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
@@ -28,21 +27,18 @@ import {
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
-import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
 import {
   cidView,
-  retentionText,
   sizeView,
-  type TablePageView,
   type TableView,
   type TransitionView,
   transitionView,
 } from '../../api-schema/table-views.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
 import { isDefinitionProgram } from '../../program/definition-mark.ts';
-import { places, placesByCaller } from './body.ts';
+import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { batchResponder, groupLogReader } from './group-logs.ts';
@@ -51,11 +47,8 @@ import { bytesResponse, json, type ParamsOf, type Route, route } from './route.t
 import { type RowSearch, searchRowChanges } from './row-changes.ts';
 import { searchRowMessages } from './row-messages.ts';
 import { finalFreshness } from './status-view.ts';
-import { hasPage, oldestRecord, retentionOf, rootOfVersion, tableReader } from './table-pages.ts';
-import { readRow } from './table-row.ts';
-import { workView } from './table-work-view.ts';
-
-type Reader = ReturnType<typeof tableReader>;
+import { oldestRecord, type TableReader, tableAt, tableReader, unknown } from './table-pages.ts';
+import { restoreRoutes, versionRoutes } from './table-versions.ts';
 
 export function tableRoutes(parts: ApiParts): readonly Route[] {
   const reader = tableReader(parts.node);
@@ -69,22 +62,6 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
     ...versionRoutes(parts, reader),
     ...restoreRoutes(parts, reader),
   ];
-}
-
-function unknown(what: string): never {
-  throw new ApiServerError({ code: 'API_TABLE_UNKNOWN', what });
-}
-
-/** A table in the last final state. @throws ApiServerError API_TABLE_UNKNOWN */
-function tableAt(node: ApiParts['node'], address: string) {
-  const { header, map } = node.state().final;
-  const cursor = new StateCursor(map);
-  const store = tableStore(cursor);
-  const table = unhex(address)!;
-  const head = store.head(table).get() ?? unknown(`no table at ${address}`);
-  const retention = () => retentionOf(store, table, header.timeMs, node.tables.eviction(table));
-  const work = () => workView(cursor, table, node.tables.ownParts);
-  return { header, cursor, store, table, head, retention, work };
 }
 
 function headRoutes({ node }: ApiParts): readonly Route[] {
@@ -128,7 +105,7 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
 const checkedProgramCountMax = 4_096;
 
 /** A typed client needs this program for its queries, so the scope `read` may get it, unlike other blobs. */
-function definitionRoute({ node }: ApiParts, reader: Reader): Route {
+function definitionRoute({ node }: ApiParts, reader: TableReader): Route {
   // A program with very many sections takes long to check, and anyone may ask for it again and again.
   const verdicts = recent<boolean>(checkedProgramCountMax);
   return route(routes.tableDefinition, async ({ params: { address, cid }, request }) => {
@@ -183,14 +160,13 @@ function tableView({
   };
 }
 
-/** An empty list must not hide refused messages. For a group in format 1, that is released behavior. */
-function refusalsOf({ refusals, refused, root }: TransitionRecord): Uint8Array | null {
-  if (refusals === null && refused > 0 && formatOf({ root }) === 2)
+function refusalsOf(reader: TableReader, record: TransitionRecord): Uint8Array | null {
+  if (reader.of(record).lacksRefusals(record))
     unknown('no list of these refusals: ask for the refusals or the outcomes of each order');
-  return refusals;
+  return record.refusals;
 }
 
-function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
+function transitionRoutes({ node, stateProof }: ApiParts, reader: TableReader): readonly Route[] {
   const batchResponse = batchResponder();
   const recordAt = ({
     address,
@@ -211,7 +187,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
         for (let at = Math.min(cursor, head.transitions - 1); at >= minNumber; at--) {
           if (data.length === limit) return json({ data, next: `${at}`, ...freshness });
           if (isSliceOver()) await nextSlice();
-          const record = store.transition(table, at).get()!;
+          const record = store.transition(table, at).existing();
           const own = { writer: hex(record.writer), tag: `${record.tag}`, version: record.version };
           if (Object.entries(wanted).every(([name, one]) => own[name as keyof typeof own] === one))
             data.push(transitionView(record));
@@ -257,7 +233,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
       return bytesResponse(await reader.blob(table, program, request.signal), bytesType);
     }),
     route(routes.transitionRefusals, async ({ params, request }) => {
-      const refusals = refusalsOf(recordAt(params));
+      const refusals = refusalsOf(reader, recordAt(params));
       const bytes = await reader.blob(unhex(params.address)!, refusals, request.signal);
       return bytesResponse(bytes, bytesType);
     }),
@@ -267,7 +243,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: Reader): reado
 /** Milliseconds to wait for an order that is in no block. Its writer may then have to bid again. */
 const arrivalMsMax = 3_000;
 
-function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly Route[] {
+function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): readonly Route[] {
   const awaitEnd = orderWaiter(node);
   const readLog = groupLogReader(node, reader.blob);
   const orderAt = ({ address, writer, tag }: ParamsOf<typeof routes.orderReceipt>) => {
@@ -297,7 +273,7 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly R
       const entry = read();
       if (entry?.kind !== 'ended') unknown(`no outcome of an order with the tag ${order.tag}`);
       return bytesResponse(
-        await reader.blob(order.table, refusalsOf(entry.record), signal),
+        await reader.blob(order.table, refusalsOf(reader, entry.record), signal),
         bytesType,
       );
     }),
@@ -316,7 +292,7 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: Reader): readonly R
   ];
 }
 
-function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
+function rowRoute({ node, stateProof }: ApiParts, reader: TableReader): Route {
   return route(
     routes.tableRow,
     async ({ params: { address }, query: { key, proof }, request: { signal } }) => {
@@ -326,7 +302,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
       // The page must belong to the proved head, even if a later head is final by now.
       const head = state === null ? latest : headIn(state);
       if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
-      const row = await readRow(reader, { table, head, key }, signal);
+      const row = await reader.of(head).row({ table, head, key }, signal);
       if (state !== null) return bytesResponse(await row.proof(state), cborType);
       const value = parseJson(row.value());
       return json({ key, value, version: head.version, root: cidView(head.root), ...freshness });
@@ -337,7 +313,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: Reader): Route {
 /** Maximum concurrent searches in the history of a row. Each reads one version or input after another. */
 const rowSearchCountMax = 2;
 
-function rowHistoryRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
+function rowHistoryRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
   const searches = places(rowSearchCountMax, 'searches in the history of a row');
   const answer = (
     address: string,
@@ -365,121 +341,4 @@ function headIn(state: Uint8Array): TableHead {
   const { value } = stateProofCodec.decode(state);
   if (value === null) throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the table' });
   return tableHeadCodec.decode(value);
-}
-
-/** Timeout in milliseconds for the previous version's list, which only serves to mark changed pages. */
-const comparisonMsMax = 2_000;
-/** Maximum concurrent requests for witnesses. Each buffers its body and its answer. */
-const witnessCountMax = 128;
-
-function versionRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
-  /** Adds the likely reason to the error for a missing part of an earlier version. */
-  const explain =
-    ({ address, version }: ParamsOf<typeof routes.tablePages>) =>
-    (error: unknown): never => {
-      if (!(error instanceof ApiServerError) || error.detail.code !== 'API_TABLE_UNAVAILABLE')
-        throw error;
-      const { head, header, retention } = tableAt(node, address);
-      if (version === head.version) throw error;
-      const known = retention();
-      const note = known
-        ? retentionText(known, header.timeMs)
-        : 'holders keep earlier versions for a day, or less if they run out of space';
-      throw new ApiServerError({ ...error.detail, note });
-    };
-  const rootOf = ({ address, version }: ParamsOf<typeof routes.tablePages>) => {
-    const { store, table, head } = tableAt(node, address);
-    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
-    return { table, root };
-  };
-  const pagesOf = async (params: ParamsOf<typeof routes.tablePages>, signal: AbortSignal) => {
-    const { table, root } = rootOf(params);
-    return reader.pages(table, root, signal).catch(explain(params));
-  };
-  const witnessSlots = placesByCaller(witnessCountMax, 'requests for witnesses');
-  return [
-    route(routes.tablePageList, async ({ params, request }) => {
-      const { table, root } = rootOf(params);
-      const list = await reader.list(table, root, request.signal).catch(explain(params));
-      return bytesResponse(list.bytes, cborType);
-    }),
-    route(routes.tableWitness, ({ params, body, request }) =>
-      witnessSlots(request)(async () => {
-        const version = rootOf(params);
-        const bytes = await body();
-        if (isSliceOver()) await nextSlice();
-        const asked = { ...version, queries: queriesCodec.decode(bytes) };
-        const witness = await reader.witness(asked, request.signal).catch(explain(params));
-        return bytesResponse(witness, cborType);
-      }),
-    ),
-    route(
-      routes.tablePages,
-      async ({ params, query: { cursor = 0, limit }, request: { signal } }) => {
-        const pages = await pagesOf(params, signal);
-        const soon = AbortSignal.any([signal, AbortSignal.timeout(comparisonMsMax)]);
-        const before = await pagesOf({ ...params, version: params.version - 1 }, soon).catch(
-          (error: unknown) => {
-            if (error instanceof ApiServerError || soon.aborted) return null;
-            throw error;
-          },
-        );
-        const data: TablePageView[] = [];
-        for (let index = cursor; index < Math.min(cursor + limit, pages.length); index++) {
-          if (isSliceOver()) await nextSlice();
-          const page = pages.at(index)!;
-          const changed = before && !hasPage(before, page);
-          data.push({ index, ...page, cid: cidView(page.cid), changed });
-        }
-        return json({ data, next: cursor + limit < pages.length ? `${cursor + limit}` : null });
-      },
-    ),
-    route(routes.tablePage, async ({ params, request: { signal } }) => {
-      const { table, root } = rootOf(params);
-      const pages = await pagesOf(params, signal);
-      const page = pages.at(params.index) ?? unknown(`no page ${params.index}`);
-      const bytes = await reader.page(table, root, page, signal).catch(explain(params));
-      return bytesResponse(bytes, bytesType);
-    }),
-  ];
-}
-
-/** Maximum concurrent restore requests. Each buffers its whole body. */
-const restoreCountMax = { lists: 2, pages: 16 };
-
-function restoreRoutes({ node }: ApiParts, reader: Reader): readonly Route[] {
-  const listSlots = places(restoreCountMax.lists, 'uploads of lists');
-  const pageSlots = places(restoreCountMax.pages, 'uploads of pages');
-  const versionAt = ({ address, version }: ParamsOf<typeof routes.restoreTableList>) => {
-    const { store, table, head } = tableAt(node, address);
-    if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
-    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
-    return { table, root };
-  };
-  return [
-    route(routes.restoreTableList, ({ params, body, request: { signal } }) =>
-      listSlots(async () => {
-        const { table, root } = versionAt(params);
-        const offered = { cid: root, prefix: null, bytes: await body() };
-        return json({ state: await node.tables.offer(table, offered, signal) });
-      }),
-    ),
-    route(routes.restoreTableWitness, ({ params, body, request: { signal } }) =>
-      pageSlots(async () => {
-        const witness = await body();
-        const offered = { ...versionAt(params), witness };
-        return json({ state: await node.tables.offerWitness(offered, signal) });
-      }),
-    ),
-    route(routes.restoreTablePage, ({ params, body, request: { signal } }) =>
-      pageSlots(async () => {
-        const bytes = await body();
-        const { table, root } = versionAt(params);
-        const { pages } = await reader.list(table, root, signal);
-        const { cid, prefix, rows } = pages[params.index] ?? unknown(`no page ${params.index}`);
-        if (rows === 0) return json({ state: 'available' });
-        return json({ state: await node.tables.offer(table, { cid, prefix, bytes }, signal) });
-      }),
-    ),
-  ];
 }

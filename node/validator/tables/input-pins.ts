@@ -13,7 +13,7 @@ export function inputPinner(
   const inputs = new Map<Hex, { program: Uint8Array | null; pinned: readonly Uint8Array[] }>();
   return (table) => {
     const store = index.store();
-    const head = store.head(table).get()!;
+    const head = store.head(table).existing();
     const run = store.run(table).get();
     const batches = [...(run ? [run] : []), ...(store.queue(table).get() ?? [])];
     const pinned = [run?.program, ...batches.map(({ batch }) => batch?.cid)].flatMap(

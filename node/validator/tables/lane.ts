@@ -16,9 +16,9 @@ import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { inlineValueBytesMax } from '../../../protocol/params.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
 import type { TableReply, TableRequest, TrieRequest } from '../../../protocol/table/host.ts';
-import { pageLimits } from '../../../protocol/table/legacy/page.ts';
 import { LostSubtree } from '../../../protocol/table/trie/view.ts';
 import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../base/async.ts';
 import { tuneHeapForStreaming } from '../../base/heap.ts';
@@ -29,9 +29,9 @@ import { bringProgram } from '../runtime/lanes/program.ts';
 import { Abstention, laneFetchCountMax } from '../runtime/lanes/supply.ts';
 import { taskOutcome } from '../runtime/machines/turns.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
-import { readingAhead } from './legacy/read-ahead.ts';
-import { type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
-import type { TableSupply } from './supply.ts';
+import type { Keepings } from './keeping.ts';
+import { type LeaseReason, type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
+import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
 import type { TrieKeeper } from './trie/keeper.ts';
 
 /** Maximum background writes per lane. */
@@ -45,6 +45,7 @@ const timeoutMsMax = 5_000;
 export type TableLaneParts = {
   readonly shelf: TableShelf;
   readonly supply: TableSupply;
+  readonly keepings: Keepings;
   readonly tries: Pick<TrieKeeper, 'open'>;
   /** Called when a lane has ended. Its transition may have ended earlier. */
   readonly wrote: (table: Uint8Array) => void;
@@ -135,7 +136,7 @@ async function compute(
   progress: PartCount,
   signal: AbortSignal,
 ) {
-  const work = runTableLane(task, duty, pageLimits, () => {
+  const work = runTableLane(task, duty, undefined, () => {
     progress.done += 1;
   });
   for (let next = work.next(); ; ) {
@@ -146,33 +147,18 @@ async function compute(
   }
 }
 
-function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal: AbortSignal) {
-  const { shelf, supply, blobs, executor } = parts;
-  const { table, job } = task;
-  // A cancelled transition has no run, but its job keeps running.
-  const state = tableStore(new StateCursor(duty.task!.map));
-  const runMs = state.run(table).get()?.timeMs ?? 0;
-  const why = { runMs, isVote: task.kind === 'group' };
-  const limits = {
-    signal,
-    fetchTimeoutMs: Math.min(duty.fetchTimeoutMs, timeoutMsMax),
-    waitsForPeers: true,
-  };
-  const writes = boundedWork(writeCountMax, signal);
+/** Returns a function that answers a lane's requests to read. It rejects with an abstention. */
+function blobReader(
+  supply: TableSupply,
+  readPages: PageReader,
+  task: TableLaneTask,
+  limits: FetchTimeouts,
+): (request: Extract<TableRequest, { kind: 'read' }>) => Promise<readonly Uint8Array[]> {
   const batch = task.kind === 'gather' ? task.input.batch : null;
   /** A batch is an upload, so it is in the blob store no matter how small it is. */
   const isShelved = (cid: Uint8Array): boolean =>
     cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
-
-  const of = { table, adversary: job.adversary };
-  const isPagedStep = task.kind === 'step' && task.input.format === 1;
-  const ownParts = isPagedStep ? task.parts.filter((_, at) => at % duty.lanes === duty.lane) : [];
-  const readPages = readingAhead(
-    ownParts.filter(isShelved),
-    (wanted) => supply.pages(of, wanted, limits),
-    (wanted) => supply.pages(of, wanted, { signal, fetchTimeoutMs: 0 }),
-  );
-  const read = async ({ cids, prefixes, bytesMax }: Extract<TableRequest, { kind: 'read' }>) => {
+  return async ({ cids, prefixes, bytesMax }) => {
     const short = [...cids.keys()].filter((at) => isShelved(cids[at]!));
     const wanted = short.map((at) => ({ cid: cids[at]!, prefix: prefixes?.[at] ?? null }));
     const found: Uint8Array[] = [];
@@ -182,7 +168,7 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     };
     const pages = await readPages(wanted);
     for (const [place, bytes] of pages.entries()) take(short[place]!, bytes);
-    const reads = boundedWork(laneFetchCountMax, signal);
+    const reads = boundedWork(laneFetchCountMax, limits.signal);
     for (const [at, cid] of cids.entries())
       if (!isShelved(cid))
         await reads.add(async (signal) =>
@@ -191,6 +177,16 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     await reads.finish();
     return found;
   };
+}
+
+/** Stores a lane's output in the background. Small blobs are collected, and go to the shelf together. */
+function blobWriter(
+  { shelf, blobs }: SeatHostParts,
+  table: Uint8Array,
+  why: LeaseReason,
+  signal: AbortSignal,
+) {
+  const writes = boundedWork(writeCountMax, signal);
   const store = (cid: Uint8Array, bytes: Uint8Array, manifest: Uint8Array | null) =>
     writes.add(async () => {
       await shelf.pin(table, cid, bytes.length, why);
@@ -198,14 +194,12 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     });
   const unwritten: NamedPage[] = [];
   let unwrittenBytes = 0;
-  let hasPages = false;
   const writePages = async (): Promise<void> => {
     const pages = unwritten.splice(0);
     unwrittenBytes = 0;
     if (pages.length > 0) await writes.add(() => shelf.put(table, pages, why));
   };
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
-    hasPages ||= request.of === 'page';
     const cids: Uint8Array[] = [];
     for (const [at, bytes] of request.blobs.entries()) {
       const { cid, manifest } = await runInSlices(nameBlobPaced(bytes));
@@ -221,6 +215,33 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     }
     return cids;
   };
+  const writeList = async (entries: readonly Uint8Array[]) => {
+    const { cid, bytes } = await runInSlices(listBlobStretches(entries), signal);
+    await store(cid, bytes, null);
+    return [cid];
+  };
+  /** Keeps a blob for a day, even after its transition has ended. */
+  const keep = async (cid: Uint8Array): Promise<void> =>
+    shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
+  return { write, writeList, keep, written: () => writePages().finally(writes.finish) };
+}
+
+function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal: AbortSignal) {
+  const { executor } = parts;
+  const { table, job } = task;
+  // A cancelled transition has no run, but its job keeps running.
+  const state = tableStore(new StateCursor(duty.task!.map));
+  const runMs = state.run(table).get()?.timeMs ?? 0;
+  const limits = {
+    signal,
+    fetchTimeoutMs: Math.min(duty.fetchTimeoutMs, timeoutMsMax),
+    waitsForPeers: true,
+  };
+  const keeping = parts.keepings[formatOf(state.head(table).existing())];
+  const reader = keeping.laneReader(task, duty, limits);
+  const read = blobReader(parts.supply, reader.read, task, limits);
+  const writer = blobWriter(parts, table, { runMs, isVote: task.kind === 'group' }, signal);
+  let hasPages = false;
   const openTrie = async ({ root, queries, hints = [], view: known }: TrieRequest) => {
     const open = (asked: typeof queries) =>
       parts.tries.open({ ...limits, table, root, state, isLane: true }, asked, known);
@@ -241,17 +262,13 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
       case 'pause':
         return undefined;
       case 'read':
-        // A group may merge pages that it has just written, and a step of format 2 reads its own lists.
-        if (hasPages && task.kind !== 'gather' && !isPagedStep)
-          await writePages().finally(writes.finish);
+        if (hasPages && reader.readsOwnWrites) await writer.written();
         return read(request);
       case 'write':
-        return write(request);
-      case 'write-list': {
-        const { cid, bytes } = await runInSlices(listBlobStretches(request.entries), signal);
-        await store(cid, bytes, null);
-        return [cid];
-      }
+        hasPages ||= request.of === 'page';
+        return writer.write(request);
+      case 'write-list':
+        return writer.writeList(request.entries);
       case 'call': {
         const { input, fuel } = request;
         const outcome = await executor.render(
@@ -276,8 +293,5 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
         return unreachable(request);
     }
   };
-  /** Keeps a blob for a day, even after its transition has ended. */
-  const keep = async (cid: Uint8Array): Promise<void> =>
-    shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
-  return { answer, keep, written: () => writePages().finally(writes.finish) };
+  return { answer, keep: writer.keep, written: writer.written };
 }

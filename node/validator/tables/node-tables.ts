@@ -1,10 +1,11 @@
 /** What the rest of a node, such as its API, can ask about tables. */
+import type { TablePage } from '../../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
 import type { TableJournal } from './journal/journal.ts';
+import type { TableHolding } from './keeping.ts';
 import type { PartCount } from './lane.ts';
-import type { TableHolding } from './legacy/copies.ts';
 import type { OfferedPage } from './legacy/restore.ts';
 import type { PageMaintenance } from './maintenance.ts';
 import type { TableShelf } from './shelf/shelf.ts';
@@ -12,8 +13,6 @@ import type { NodeTries } from './trie/tries.ts';
 
 export type WantedTableBlob = {
   readonly cid: Uint8Array;
-  /** The prefix of a page; null for a list, a batch or refusals. */
-  readonly prefix: string | null;
   readonly bytesMax: number;
 };
 
@@ -34,6 +33,12 @@ export type NodeTables = {
   readonly read: (
     table: Uint8Array,
     wanted: WantedTableBlob,
+    signal: AbortSignal,
+  ) => Promise<Uint8Array | null>;
+  /** The same for a page of format 1, as its list describes it. */
+  readonly readPage: (
+    table: Uint8Array,
+    page: Omit<TablePage, 'rows'>,
     signal: AbortSignal,
   ) => Promise<Uint8Array | null>;
   /** Opens a version of format 2 as far as the queries ask. Null if nobody provides that. */

@@ -7,12 +7,6 @@ const tableCountMax = 4;
 /** Milliseconds between attempts for a table. */
 const retryMs = { min: 250, max: 60_000 };
 
-export type ScheduledWork = {
-  readonly isUrgent: (name: Hex) => boolean;
-  /** Resolves to false if the work must be retried. Never rejects. */
-  readonly run: (name: Hex) => Promise<boolean>;
-};
-
 export type TableSchedule = {
   /** Schedules work on a table. It starts after this call, and never runs concurrently with itself. */
   readonly add: (name: Hex) => void;
@@ -34,14 +28,19 @@ function uniqueQueue() {
   return { members, take };
 }
 
-export function scheduleTables(stopped: AbortSignal, work: ScheduledWork): TableSchedule {
+/** @param work - It is repeated, with growing pauses, if it resolves to false or fails. */
+export function scheduleTables(
+  { signal, failed }: { readonly signal: AbortSignal; readonly failed: (reason: unknown) => void },
+  work: (name: Hex) => Promise<boolean>,
+  isUrgent: (name: Hex) => boolean = () => false,
+): TableSchedule {
   const urgent = uniqueQueue();
   const others = uniqueQueue();
   const running = new Map<Hex, Promise<void>>();
   /** Running tables that were added again. */
   const again = new Set<Hex>();
   const retries = new Map<Hex, { readonly timer: NodeJS.Timeout; readonly pauseMs: number }>();
-  stopped.addEventListener('abort', () => {
+  signal.addEventListener('abort', () => {
     for (const { timer } of retries.values()) clearTimeout(timer);
   });
 
@@ -49,11 +48,14 @@ export function scheduleTables(stopped: AbortSignal, work: ScheduledWork): Table
     const last = retries.get(name);
     clearTimeout(last?.timer);
     retries.delete(name);
-    const isDone = await work.run(name);
+    const isDone = await work(name).catch((reason: unknown) => {
+      if (!signal.aborted) failed(reason);
+      return false;
+    });
     // Yield, because a series of tables that need no disk access would otherwise starve consensus.
     await immediate();
     running.delete(name);
-    if (!isDone && !stopped.aborted) {
+    if (!isDone && !signal.aborted) {
       const pauseMs = last === undefined ? retryMs.min : Math.min(2 * last.pauseMs, retryMs.max);
       retries.set(name, { timer: setTimeout(add, pauseMs, name), pauseMs });
     }
@@ -61,7 +63,7 @@ export function scheduleTables(stopped: AbortSignal, work: ScheduledWork): Table
     fill();
   };
   const fill = (): void => {
-    while (!stopped.aborted && running.size < 2 * tableCountMax) {
+    while (!signal.aborted && running.size < 2 * tableCountMax) {
       const name = urgent.take() ?? (running.size < tableCountMax ? others.take() : undefined);
       if (name === undefined) return;
       running.set(name, run(name));
@@ -70,7 +72,7 @@ export function scheduleTables(stopped: AbortSignal, work: ScheduledWork): Table
   let isFillQueued = false;
   const add = (name: Hex): void => {
     if (running.has(name)) again.add(name);
-    else if (work.isUrgent(name)) {
+    else if (isUrgent(name)) {
       others.members.delete(name);
       urgent.members.add(name);
     } else if (!urgent.members.has(name)) others.members.add(name);

@@ -5,10 +5,8 @@ import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import type { Network } from '../../base/interfaces.ts';
 import type { PeerKeys } from '../network/peers/seat-peers.ts';
 import { isSilentPeer, shortAnswer, transfer } from '../network/requests/silence.ts';
-import { type AskSeat, surveyCopies, type TableHolding } from './legacy/copies.ts';
+import type { AskSeat, TableHolding } from './keeping.ts';
 import type { MaintenanceParts } from './maintenance.ts';
-import { readTimeoutMs } from './supply.ts';
-import type { NodeTries } from './trie/tries.ts';
 
 /** Timeout in milliseconds for a seat to list its pages. */
 const holdingMsMax = 5_000;
@@ -45,38 +43,17 @@ export function seatRequests(
 }
 
 export async function holdingsOf(
-  {
-    index,
-    supply,
-    tries,
-    final,
-  }: Pick<MaintenanceParts, 'index' | 'supply' | 'final'> & {
-    readonly tries: NodeTries;
-  },
+  { keepings, index }: Pick<MaintenanceParts, 'keepings' | 'index'>,
   seats: SeatRequests,
   table: Uint8Array,
   signal: AbortSignal,
 ): Promise<readonly TableHolding[] | null> {
-  const { rules } = final();
   const head = index.store().head(table).get();
-  if (head !== null && formatOf(head) === 2) {
-    await seats.peers(true);
-    return tries.holdings(table, seats.asker(signal));
-  }
-  const listing = head && (await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs }));
-  if (head === null || listing === null) return null;
+  if (head === null) return null;
   const peers = await seats.peers(true);
-  const copies = await surveyCopies({
-    table,
-    adversary: head.adversary,
-    pages: listing.pages,
-    rules,
-    ask: seats.asker(signal),
-    isSampled: true,
-  });
-  return copies.map(({ due, held }, seat) => ({
-    seat,
-    due: due.length,
-    held: held !== null && peers.has(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
-  }));
+  const isConnected = (key: Hex): boolean => peers.has(key);
+  return keepings[formatOf(head)].holdings(
+    { table, head, ask: seats.asker(signal), signal },
+    isConnected,
+  );
 }

@@ -9,9 +9,8 @@ import {
   type TableStore,
   tableStore,
 } from '../../../protocol/ledger/tables/store.ts';
-import { bucketOf } from '../../../protocol/table/holders.ts';
 import type { TableShelf } from './shelf/shelf.ts';
-import type { ListedPage, TableSupply } from './supply.ts';
+import type { TableSupply } from './supply.ts';
 
 /** The size of a busy table that all seats keep, in each format. */
 export const replicatedBytesMax = { pages: 256 * 1024 * 1024, trie: 8 * 1024 * 1024 * 1024 };
@@ -29,12 +28,16 @@ export type ShareParts = {
   readonly failed: (reason: unknown) => void;
 };
 
+export function stateOf({ chain }: FinalView): TableStore {
+  return tableStore(new StateCursor(chain.map));
+}
+
 /** The new version of a table that waits for `stored`, or null. */
 export function storingOf(
-  { chain }: FinalView,
+  final: FinalView,
   table: Uint8Array,
 ): Extract<TableRun['stage'], { kind: 'storing' }> | null {
-  const stage = tableStore(new StateCursor(chain.map)).run(table).get()?.stage;
+  const stage = stateOf(final).run(table).get()?.stage;
   return stage?.kind === 'storing' ? stage : null;
 }
 
@@ -47,17 +50,6 @@ export function isReplicated(
 ): boolean {
   if (bytes > bytesMax) return false;
   for (let at = transitions - 1; at >= Math.max(0, transitions - recentRecordCount); at--)
-    if (isGroup(store.transition(table, at).get()!)) return true;
+    if (isGroup(store.transition(table, at).existing())) return true;
   return false;
-}
-
-/** The pages of a list that a seat holds. */
-export function shareOf(
-  table: Uint8Array,
-  holders: readonly (readonly number[])[],
-  seat: number | null,
-  pages: readonly ListedPage[],
-): readonly ListedPage[] {
-  const isOwn = holders.map((seats) => seat !== null && seats.includes(seat));
-  return pages.filter(({ prefix }) => isOwn[bucketOf(table, prefix)]);
 }

@@ -1,19 +1,19 @@
 /**
  * Computes, stores and serves tables on a node.
  *
- * - `lane.ts` runs the gathers and steps that our seat is drawn for. Their output is kept until
- *   their transition has ended. `legacy/read-ahead.ts` batches their reads.
- * - `holder.ts` fetches the seat's share of each version and confirms it with `stored`;
- *   `schedule.ts` schedules that work.
- * - `supply.ts` gets pages and lists for both of these and for readers, through
- *   `shelf/fetch.ts`. `group-seats.ts` tells it whom to ask for a group's output.
- * - `shelf/shelf.ts` stores the pages and tracks why each is kept.
- * - `trie/` does the same for tables of format 2, and `share.ts` has what both formats need.
- * - `maintenance.ts` scrubs the held pages, and counts their copies through `legacy/copies.ts`.
- * - `legacy/restore.ts` accepts lost pages from clients.
- * - `journal/` keeps receipts and inputs for followers.
+ * One transaction takes this path. `lane.ts` runs its group, if our seat is drawn, on the rows that `trie/`
+ * opens. The lane puts the group's patch and log on the shelf (`shelf/`), and votes. Once the new root is
+ * final, `holder.ts` has `trie/` apply the patch, and `journal/` keeps the receipt and the log.
+ *
+ * - `keeping.ts` is the interface to a table's stored rows. `trie/` implements it for format 2, and `legacy/`
+ *   for format 1. Only `conversion.ts` has both formats at once.
+ * - `holder.ts` stores the seat's share of each version (`share.ts`), and confirms that of a bulk batch with
+ *   `stored`. `schedule.ts` schedules that work.
+ * - `supply.ts` gets blobs from the disk or from peers (`ask-holders.ts`). `group-seats.ts` tells it whom to
+ *   ask for a group's output.
+ * - `maintenance.ts` scrubs the held data and counts its copies. `seat-requests.ts` asks the other seats.
  * - `catalog.ts` lists the tables of the final state, and `input-pins.ts` pins their programs and batches.
- * - `seat-requests.ts` asks the other seats what they hold.
+ *   `batch-gate.ts` keeps a transaction out of the pool until its inputs have arrived.
  *
  * This file connects them, and implements the interface of `node-tables.ts`.
  */
@@ -21,7 +21,7 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
-import { blobCid, cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
+import { cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../protocol/merkle/cid.ts';
 import { defaultScrubIntervalMs } from '../../base/defaults.ts';
 import type { Network } from '../../base/interfaces.ts';
@@ -30,8 +30,9 @@ import type { Driver } from '../runtime/driver.ts';
 import type { KeptPrograms } from '../runtime/machines/programs.ts';
 import { holderAsker } from './ask-holders.ts';
 import { createTableIndex } from './catalog.ts';
+import { conversionFollower } from './conversion.ts';
 import { groupSeats } from './group-seats.ts';
-import { startHolder } from './holder.ts';
+import { startHolder, type TableHolder } from './holder.ts';
 import { inputPinner } from './input-pins.ts';
 import { openTableJournal, type TableJournalOptions } from './journal/journal.ts';
 import {
@@ -39,8 +40,10 @@ import {
   type JournalWriterParts,
   startJournalWriter,
 } from './journal/writer.ts';
+import type { Keepings } from './keeping.ts';
 import { ownPartsOf, type TableLaneParts } from './lane.ts';
-import { restorePage } from './legacy/restore.ts';
+import { pageKeeping } from './legacy/keeping.ts';
+import { pageSupply } from './legacy/page-supply.ts';
 import { type PageMaintenance, startMaintenance } from './maintenance.ts';
 import type { NodeTables, WantedTrie } from './node-tables.ts';
 import { holdingsOf, seatRequests } from './seat-requests.ts';
@@ -48,9 +51,9 @@ import type { FinalView } from './share.ts';
 import { pageFetcher } from './shelf/fetch.ts';
 import { answerTableRequest } from './shelf/requests.ts';
 import { openTableShelf } from './shelf/shelf.ts';
-import { readTimeoutMs, type TableSupplyParts, tableSupply } from './supply.ts';
+import { emptyBlobCid, readTimeoutMs, type TableSupplyParts, tableSupply } from './supply.ts';
 import { answerTrieRequest, isTrieRequest } from './trie/requests.ts';
-import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
+import { type NodeTries, openTries, type TrieLimits, trieKeeping } from './trie/tries.ts';
 
 export type TableKeeping = {
   readonly face: NodeTables;
@@ -89,106 +92,113 @@ export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & 
   readonly failed: (reason: unknown) => void;
 };
 
-const emptyPageCid = blobCid(new Uint8Array(0));
+/** What the parts of this folder refer to before it exists. Most of it is set by `restore` or `start`. */
+type LateParts = {
+  final: FinalView;
+  driver: Pick<Driver, 'state' | 'take'>;
+  holder: TableHolder;
+  tries?: NodeTries;
+  maintenance: PageMaintenance;
+  journalWriter?: JournalWriter;
+  damagedCount: number;
+};
 
-export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
-  const { network, keys, failed } = parts;
-  const stopped = new AbortController();
-  let damaged = 0;
-  let maintenance: PageMaintenance;
-  let tries: NodeTries | undefined;
+type ConnectedTables = Awaited<ReturnType<typeof connectTables>>;
+
+async function openStores(parts: TableKeepingParts, late: LateParts) {
   const noteDamage = (table: Uint8Array): void => {
-    damaged++;
-    holder.doubt(table);
+    late.damagedCount++;
+    late.holder.doubt(table);
   };
   const shelf = await openTableShelf({
     ...parts,
-    otherRetiredBytes: () => tries?.retiredBytes() ?? 0,
+    otherRetiredBytes: () => late.tries?.retiredBytes() ?? 0,
     discarded: () => parts.noteFolder(parts.directory),
     damaged: noteDamage,
   });
-  let journalWriter: JournalWriter | undefined;
   const journal = await openTableJournal({
     ...parts.journal,
     blobs: parts.blobs,
-    failed,
+    failed: parts.failed,
     damaged: (table) => {
       parts.noteFolder(parts.journal.directory);
-      if (table !== null) journalWriter?.fill(table);
+      if (table !== null) late.journalWriter?.fill(table);
     },
   }).catch(async (error: unknown) => {
     await shelf.close();
     throw error;
   });
-  const index = createTableIndex();
-  let driver: Pick<Driver, 'state' | 'take'>;
-  let final: FinalView;
-  let restored: readonly Uint8Array[] = [];
-  let proof = parts.peerProof;
+  return { shelf, journal, noteDamage };
+}
+
+/** Opens the stores, and connects them to the peers and to the keeping of each format. */
+async function connectTables(parts: TableKeepingParts, late: LateParts, signal: AbortSignal) {
+  const { network, keys, blobs, failed } = parts;
+  const { shelf, journal, noteDamage } = await openStores(parts, late);
+  const final = (): FinalView => late.final;
   const keysOf = peerKeys(network, parts.rules);
   const askHolders = holderAsker(network, keysOf);
   const drawn = groupSeats();
-  const supply = tableSupply({
+  const supplyParts: TableSupplyParts = {
     ...parts,
     shelf,
     fetchPages: pageFetcher(askHolders),
-    rules: () => final.rules,
+    rules: () => final().rules,
     lastSeatsOf: drawn.of,
-  });
+  };
+  let proof = parts.peerProof;
+  const proveSeat = () => (proof ??= seatProof(parts.rules.network, network.self, keys));
   const answer: TableKeeping['answer'] = (body) =>
     isTrieRequest(body)
-      ? answerTrieRequest(shared.tries, body)
-      : answerTableRequest(
-          shelf,
-          () => (proof ??= seatProof(parts.rules.network, network.self, keys)),
-          body,
-        );
+      ? answerTrieRequest(tries, body)
+      : answerTableRequest(shelf, proveSeat, body);
   const seats = seatRequests(parts, keysOf, answer);
-  const common = { shelf, supply, keys, failed, final: () => final };
-  tries = await openTries({
+  const common = { shelf, supply: tableSupply(supplyParts), blobs, keys, failed, final };
+  const look = (table: Uint8Array): void => late.holder.look(table);
+  const tries: NodeTries = await openTries({
     ...parts,
     ...common,
     limits: parts.trieLimits,
     askHolders,
-    ask: seats.asker(stopped.signal),
+    ask: seats.asker(signal),
     damaged: noteDamage,
-    copied: (table) => holder.look(table),
-    signal: stopped.signal,
+    copied: look,
+    signal,
   }).catch(async (error: unknown) => {
     await shelf.close().finally(journal.close);
     throw error;
   });
-  const shared = { ...common, tries, index, blobs: parts.blobs };
-  const holder = startHolder({
-    ...shared,
-    submit: (signed) => void driver.take({ kind: 'submitted-transaction', signed }),
-    isWaiting: (id) => driver.state().pool.transactions.own.has(id),
-  });
+  late.tries = tries;
+  const keepings = {
+    1: pageKeeping({
+      ...common,
+      supply: pageSupply(supplyParts),
+      released: look,
+      restored: (table) => late.holder.doubt(table),
+    }),
+    2: trieKeeping(common, tries),
+  } satisfies Keepings;
+  const index = createTableIndex();
+  return { ...common, journal, tries, keepings, index, drawn, seats, answer, signal };
+}
 
-  const keepInputs = inputPinner(parts, index);
-
-  const read: NodeTables['read'] = async (table, { cid, prefix, bytesMax }, signal) => {
+function tablesFace(
+  tables: ConnectedTables,
+  late: LateParts,
+  running: TableLaneParts['running'],
+): NodeTables {
+  const { shelf, supply, tries, keepings, index, seats, journal } = tables;
+  const read: NodeTables['read'] = async (table, { cid, bytesMax }, signal) => {
     if (!isCid(cid)) return null;
-    if (sameBytes(cid, emptyPageCid)) return new Uint8Array(0);
-    const limits = { signal, fetchTimeoutMs: readTimeoutMs };
+    if (sameBytes(cid, emptyBlobCid)) return new Uint8Array(0);
     const head = index.store().head(table).get();
-    if (head !== null && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix ?? '')) {
-      // Small refusals are stored like pages, but a batch never is.
-      const first = prefix === null ? { signal, fetchTimeoutMs: 0 } : limits;
-      const [page] = await supply.pages(
-        { table, adversary: head.adversary },
-        [{ cid, prefix }],
-        first,
-      );
+    if (head !== null && cidCodec(cid) === rawCodec) {
+      // Small logs and refusals are on the shelf, but a batch never is.
+      const of = { table, adversary: head.adversary };
+      const [page] = await supply.pages(of, [{ cid, prefix: null }], { signal, fetchTimeoutMs: 0 });
       if (page != null) return page.length <= bytesMax ? page : null;
     }
-    return prefix === null ? supply.blob(cid, bytesMax, limits) : null;
-  };
-  const offer: NodeTables['offer'] = async (table, page, signal) => {
-    const { adversary } = index.store().head(table).get()!;
-    const state = await restorePage(shared, { table, adversary }, page, signal);
-    if (state === 'restored') holder.doubt(table);
-    return state;
+    return supply.blob(cid, bytesMax, { signal, fetchTimeoutMs: readTimeoutMs });
   };
   const trieRead = (asked: WantedTrie, signal: AbortSignal) => ({
     ...asked,
@@ -196,76 +206,104 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     signal,
     fetchTimeoutMs: readTimeoutMs,
   });
-  const running: TableLaneParts['running'] = new Set();
-
   return {
-    face: {
-      list: index.list,
-      addresses: index.addresses,
-      read,
-      openTrie: (asked, signal) => tries.open(trieRead(asked, signal), asked.queries),
-      witness: (asked, signal) => tries.answer(trieRead(asked, signal), asked.queries),
-      holdings: (table, signal) => holdingsOf(shared, seats, table, signal),
-      lost: (signal) => maintenance.lost(signal),
-      offer,
-      offerWitness: tries.restore,
-      health: () => ({ ...maintenance.report(), damaged }),
-      ownParts: (job) => ownPartsOf(running, job),
-      eviction: (table) => tries.eviction(table) ?? shelf.eviction(table),
-      journal,
-      bytes: (table) => (tries.has(table) ? tries : shelf).bytes(table),
-    },
-    lane: { shelf, supply, tries, wrote: holder.look, running },
-    noteKey: index.noteKey,
+    list: index.list,
+    addresses: index.addresses,
+    read,
+    readPage: keepings[1].readPage,
+    openTrie: (asked, signal) => tries.open(trieRead(asked, signal), asked.queries),
+    witness: (asked, signal) => tries.answer(trieRead(asked, signal), asked.queries),
+    holdings: (table, signal) => holdingsOf(tables, seats, table, signal),
+    lost: (signal) => late.maintenance.lost(signal),
+    offer: keepings[1].offer,
+    offerWitness: tries.restore,
+    health: () => ({ ...late.maintenance.report(), damaged: late.damagedCount }),
+    ownParts: (job) => ownPartsOf(running, job),
+    eviction: (table) => tries.eviction(table) ?? shelf.eviction(table),
+    journal,
+    bytes: (table) => (tries.has(table) ? tries : shelf).bytes(table),
+  };
+}
+
+/** Starts the background work, and tells it which tables each final block has changed. */
+function chainFollower(
+  parts: TableKeepingParts,
+  tables: ConnectedTables,
+  late: LateParts,
+  read: NodeTables['read'],
+): Pick<TableKeeping, 'restore' | 'start' | 'follow'> {
+  const { shelf, index, drawn, seats, signal } = tables;
+  const { holder } = late;
+  const keepInputs = inputPinner(parts, index);
+  let restored: readonly Uint8Array[] = [];
+  return {
     restore: (chain) => {
-      final = { chain, rules: parts.rules };
+      late.final = { chain, rules: parts.rules };
       restored = index.restore(chain.map);
       restored.forEach(keepInputs);
     },
-    start: (started, stateProof) => {
-      driver = started;
-      final = { chain: final.chain, rules: driver.state().rules.ledger };
+    start: (driver, stateProof) => {
+      late.driver = driver;
+      late.final = { chain: late.final.chain, rules: driver.state().rules.ledger };
       restored.forEach(holder.look);
-      const { signal } = stopped;
-      journalWriter = startJournalWriter({
-        ...shared,
-        journal,
+      late.journalWriter = startJournalWriter({
+        ...tables,
         stateProof,
-        signal,
-        readInput: (table, cid, bytesMax) => read(table, { cid, prefix: null, bytesMax }, signal),
+        readInput: (table, cid, bytesMax) => read(table, { cid, bytesMax }, signal),
       });
-      restored.forEach(journalWriter.look);
-      restored.forEach(journalWriter.fill);
+      restored.forEach(late.journalWriter.look);
+      restored.forEach(late.journalWriter.fill);
       restored = [];
-      maintenance = startMaintenance(
-        { ...shared, signal, ask: seats.asker(signal), released: holder.look },
+      late.maintenance = startMaintenance(
+        { ...tables, ask: seats.asker(signal) },
         parts.scrubIntervalMs ?? defaultScrubIntervalMs,
       );
     },
     follow: (next) => {
-      const before = final;
-      final = next;
+      const before = late.final;
+      late.final = next;
       if (!next.rules.features.tables) return;
       drawn.follow(next);
       for (const table of index.follow(next.chain.map)) {
         keepInputs(table);
         holder.look(table);
-        journalWriter?.look(table);
+        late.journalWriter?.look(table);
       }
-      journalWriter?.tick();
+      late.journalWriter?.tick();
       if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
       holder.tick();
-      shelf.expire(next.chain.header.timeMs).catch(failed);
+      shelf.expire(next.chain.header.timeMs).catch(parts.failed);
     },
-    answer,
+  };
+}
+
+export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
+  const stopped = new AbortController();
+  const late = { damagedCount: 0 } as LateParts;
+  const tables = await connectTables(parts, late, stopped.signal);
+  const { shelf, supply, journal, tries, keepings } = tables;
+  late.holder = startHolder({
+    ...tables,
+    followConversion: conversionFollower(keepings[1], keepings[2]),
+    submit: (signed) => void late.driver.take({ kind: 'submitted-transaction', signed }),
+    isWaiting: (id) => late.driver.state().pool.transactions.own.has(id),
+  });
+  const running: TableLaneParts['running'] = new Set();
+  const face = tablesFace(tables, late, running);
+  return {
+    ...chainFollower(parts, tables, late, face.read),
+    face,
+    lane: { shelf, supply, keepings, tries, wrote: late.holder.look, running },
+    noteKey: tables.index.noteKey,
+    answer: tables.answer,
     stop: async () => {
       stopped.abort();
       await Promise.all([
-        holder.stop(),
+        late.holder.stop(),
         tries.drained(),
-        maintenance?.stopped,
-        journalWriter?.drained(),
+        late.maintenance?.stopped,
+        late.journalWriter?.drained(),
       ]);
     },
     close: () => shelf.close().finally(journal.close).finally(tries.close),

@@ -77,6 +77,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     completeId: async () => [],
     tables: {
       ownParts: () => null,
+      readPage: async () => null,
       openTrie: async () => null,
       witness: async () => null,
       eviction: () => null,

@@ -115,8 +115,10 @@ export function readBlobAt(
   table: Uint8Array,
   { cid, prefix = null }: { readonly cid: Uint8Array; readonly prefix?: string | null },
 ): Promise<Uint8Array | null> {
-  const bytesMax = prefix === null ? listBlobBytesMax : pageLimits.bytes;
-  return node.tables.read(table, { cid, prefix, bytesMax }, AbortSignal.timeout(30_000));
+  const signal = AbortSignal.timeout(30_000);
+  return prefix === null
+    ? node.tables.read(table, { cid, bytesMax: listBlobBytesMax }, signal)
+    : node.tables.readPage(table, { cid, prefix, bytes: pageLimits.bytes }, signal);
 }
 
 export async function pagesAt(

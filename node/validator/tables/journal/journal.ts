@@ -131,12 +131,9 @@ function plain({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
-/**
- * @throws StorageError STORE_FAILED or STORE_NO_SPACE
- * @see spec/protocol/storage.md B39
- */
-export async function openTableJournal(options: TableJournalOptions): Promise<TableJournal> {
-  const { directory, blobs, bytesMax, batchMs = journalMs } = options;
+/** The database, and the summary of each table in memory, which pins the table's programs. */
+function journalDisk(options: TableJournalOptions) {
+  const { directory, blobs } = options;
   const summaries = new Map<Hex, JournalSummary>();
   const { exclusive, settled } = turns();
   let totalBytes = 0;
@@ -184,8 +181,42 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
         if (!isClosed) options.failed?.(reason);
         return null;
       });
-  const corrupt = (): StorageError => new StorageError({ code: 'STORE_CORRUPT', directory });
+  const load = async (): Promise<void> => {
+    const existing = await database.openExisting();
+    const stored = await existing?.iterator({ lt: Buffer.of(series.record) }).all();
+    for (const [key, value] of stored ?? [])
+      note(key.toString('hex', 1) as Hex, JSON.parse(value.toString()));
+    await removeUnlistedBatches();
+  };
+  const close = async (): Promise<void> => {
+    await settled(null);
+    isClosed = true;
+    await database.close();
+  };
+  return {
+    database,
+    summaries,
+    totalBytes: () => totalBytes,
+    note,
+    batchPath,
+    removeUnlistedBatches,
+    inTurn,
+    reading,
+    load,
+    close,
+  };
+}
 
+/** Finds and writes the entries of the database. */
+function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string) {
+  const { database, summaries, note } = disk;
+  const corrupt = (): StorageError => new StorageError({ code: 'STORE_CORRUPT', directory });
+  /** Only a damaged database has entries without a summary. */
+  const summaryOf = (table: Hex): JournalSummary => {
+    const summary = summaries.get(table);
+    if (summary === undefined) throw corrupt();
+    return summary;
+  };
   /** Adds the sizes of the changed entries to the summary, and writes both. */
   const write = async (table: Hex, before: JournalSummary, changes: readonly Change[]) => {
     const bytes = changes.reduce(
@@ -218,10 +249,20 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
     if (kind === 'record' && entry !== null && !matches(entry, entry.value)) throw corrupt();
     return entry;
   };
+  return { corrupt, summaryOf, write, oldest, find };
+}
+
+type JournalStore = TableJournalOptions &
+  ReturnType<typeof journalDisk> &
+  ReturnType<typeof journalEntries>;
+
+/** Removes the entries that are too old, or too many. */
+function journalRemover(store: JournalStore) {
+  const { summaries, summaryOf, oldest, write, batchPath, totalBytes, bytesMax } = store;
   const remove = async (table: Hex, entries: readonly EntryKey[]): Promise<void> => {
     for (const { key, number } of entries)
       if (key[0] === series.batch) await rm(batchPath(table, number), { force: true });
-    const { next, bytes, programs } = summaries.get(table)!;
+    const { next, bytes, programs } = summaryOf(table);
     const last = entries.findLast(({ key }) => key[0] === series.record)?.number ?? -1;
     const summary = {
       next,
@@ -248,7 +289,7 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
   };
   /** The largest journal gives way, so a busy table cannot evict a quiet one. */
   const makeRoom = async (): Promise<void> => {
-    while (totalBytes > bytesMax) {
+    while (totalBytes() > bytesMax) {
       mark('B39');
       const [table, summary] = [...summaries].reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
       const entries = [
@@ -257,7 +298,7 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
         ...(await oldest(table, 'batch')),
       ];
       // A hundredth more is freed, so that this is rare.
-      let excess = Math.min(totalBytes - 0.99 * bytesMax, summary.bytes / 16);
+      let excess = Math.min(totalBytes() - 0.99 * bytesMax, summary.bytes / 16);
       const ended = entries
         .sort((a, b) => a.number - b.number)
         .slice(0, removedCountMax)
@@ -271,6 +312,12 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
       else await remove(table, ended);
     }
   };
+  return { removeBefore, makeRoom };
+}
+
+/** Adds records and their inputs. The caller takes the turn. */
+function journalRecorder(store: JournalStore, makeRoom: () => Promise<void>) {
+  const { summaries, summaryOf, find, write, batchPath, blobs } = store;
   /** Only the journal pins a replaced program, so its size counts toward the record that replaces it. */
   const replacedBytes = async (
     programs: JournalSummary['programs'],
@@ -301,44 +348,67 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
     const batchKey = keyOf('batch', table, number, timeMs, input.length, crc32(input));
     return [record, [batchKey, Buffer.alloc(0)]];
   };
-  /** In a turn, a damaged file is replaced by a hole. */
-  const batchOf = async (table: Hex, number: number, isInTurn: boolean) => {
-    const entry = await find(table, 'batch', number);
-    if (entry === null) return null;
-    const bytes = await readFile(batchPath(table, number)).catch((error: unknown) =>
-      isMissing(error) ? null : Promise.reject(error),
-    );
-    if (bytes?.length === entry.bytes && matches(entry, bytes)) return plain(bytes);
-    if (!isInTurn) throw corrupt();
-    await rm(batchPath(table, number), { force: true });
-    await write(table, summaries.get(table)!, [[entry.key, null], holeAt(table, entry, true)]);
-    options.damaged?.(unhex(table)!);
-    return null;
+  const add = async (table: Hex, entry: JournalEntry): Promise<void> => {
+    const { number, program } = entry;
+    const { bytes, programs } = summaries.get(table) ?? emptySummary;
+    const changes = await entriesOf(table, entry, await replacedBytes(programs, program));
+    const pinned = program ? { ...programs, [hex(program)]: number } : programs;
+    await write(table, { next: number + 1, bytes, programs: pinned }, changes);
+    await makeRoom();
   };
-  const load = async (): Promise<void> => {
-    const existing = await database.openExisting();
-    const stored = await existing?.iterator({ lt: Buffer.of(series.record) }).all();
-    for (const [key, value] of stored ?? [])
-      note(key.toString('hex', 1) as Hex, JSON.parse(value.toString()));
-    await removeUnlistedBatches();
+  const fill = async (table: Hex, number: number, input: Uint8Array): Promise<void> => {
+    const hole = await find(table, 'hole', number);
+    const record = await find(table, 'record', number);
+    if (hole === null || record === null) return;
+    const { receipt } = recordParts(record);
+    const entry = {
+      number,
+      timeMs: record.timeMs,
+      receipt,
+      input,
+      isUpload: hole.value[0] === 1,
+    };
+    const changes = await entriesOf(table, entry, record.bytes - record.value.length);
+    await write(table, summaryOf(table), [[hole.key, null], [record.key, null], ...changes]);
+    await makeRoom();
   };
+  return { add, fill };
+}
 
-  await inTurn('open', load).catch(async (error: unknown) => {
-    await database.close();
+/** In a turn, a damaged file is replaced by a hole. */
+async function batchOf(store: JournalStore, table: Hex, number: number, isInTurn: boolean) {
+  const { find, write, summaryOf, batchPath, corrupt, damaged } = store;
+  const entry = await find(table, 'batch', number);
+  if (entry === null) return null;
+  const bytes = await readFile(batchPath(table, number)).catch((error: unknown) =>
+    isMissing(error) ? null : Promise.reject(error),
+  );
+  if (bytes?.length === entry.bytes && matches(entry, bytes)) return plain(bytes);
+  if (!isInTurn) throw corrupt();
+  await rm(batchPath(table, number), { force: true });
+  await write(table, summaryOf(table), [[entry.key, null], holeAt(table, entry, true)]);
+  damaged?.(unhex(table)!);
+  return null;
+}
+
+/**
+ * @throws StorageError STORE_FAILED or STORE_NO_SPACE
+ * @see spec/protocol/storage.md B39
+ */
+export async function openTableJournal(options: TableJournalOptions): Promise<TableJournal> {
+  const { batchMs = journalMs } = options;
+  const disk = journalDisk(options);
+  const store = { ...options, ...disk, ...journalEntries(disk, options.directory) };
+  const { summaries, summaryOf, inTurn, reading, find, write, corrupt } = store;
+  const { removeBefore, makeRoom } = journalRemover(store);
+  const { add, fill } = journalRecorder(store, makeRoom);
+  await inTurn('open', disk.load).catch(async (error: unknown) => {
+    await disk.database.close();
     throw error;
   });
   return {
     next: (table) => summaries.get(hex(table))?.next,
-    add: (address, entry) =>
-      inTurn('write', async () => {
-        const table = hex(address);
-        const { number, program } = entry;
-        const { bytes, programs } = summaries.get(table) ?? emptySummary;
-        const changes = await entriesOf(table, entry, await replacedBytes(programs, program));
-        const pinned = program ? { ...programs, [hex(program)]: number } : programs;
-        await write(table, { next: number + 1, bytes, programs: pinned }, changes);
-        await makeRoom();
-      }),
+    add: (table, entry) => inTurn('write', () => add(hex(table), entry)),
     receipt: (table, number) =>
       reading(async () => {
         const record = await find(hex(table), 'record', number);
@@ -353,40 +423,18 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
       reading(async (isInTurn) => {
         const record = await find(hex(table), 'record', number);
         const packed = record && recordParts(record).packed;
-        if (!packed?.length) return batchOf(hex(table), number, isInTurn);
+        if (!packed?.length) return batchOf(store, hex(table), number, isInTurn);
         return promisify(gunzip)(packed).then(plain, () => Promise.reject(corrupt()));
       }),
     nextHole: (table, from) =>
       reading(async () => (await find(hex(table), 'hole', from, 2 ** 53))?.number ?? null),
-    fill: (address, number, input) =>
-      inTurn('write', async () => {
-        const table = hex(address);
-        const hole = await find(table, 'hole', number);
-        const record = await find(table, 'record', number);
-        if (hole === null || record === null) return;
-        const { receipt } = recordParts(record);
-        const entry = {
-          number,
-          timeMs: record.timeMs,
-          receipt,
-          input,
-          isUpload: hole.value[0] === 1,
-        };
-        const changes = await entriesOf(table, entry, record.bytes - record.value.length);
-        await write(table, summaries.get(table)!, [
-          [hole.key, null],
-          [record.key, null],
-          ...changes,
-        ]);
-        await makeRoom();
-      }),
+    fill: (table, number, input) => inTurn('write', () => fill(hex(table), number, input)),
     noteDeletion: (address) =>
       inTurn('write', async () => {
         const table = hex(address);
         await removeBefore(table, 'hole', Infinity);
         await removeBefore(table, 'batch', Infinity);
-        if (summaries.has(table))
-          await write(table, { ...summaries.get(table)!, programs: {} }, []);
+        if (summaries.has(table)) await write(table, { ...summaryOf(table), programs: {} }, []);
       }),
     expire: (timeMs) =>
       inTurn('write', async () => {
@@ -396,12 +444,8 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
           await removeBefore(table, 'hole', inputsSinceMs);
           await removeBefore(table, 'batch', inputsSinceMs);
         }
-        await removeUnlistedBatches();
+        await disk.removeUnlistedBatches();
       }),
-    close: async () => {
-      await settled(null);
-      isClosed = true;
-      await database.close();
-    },
+    close: disk.close,
   };
 }

@@ -101,7 +101,7 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
     if (head.isDeleted) await journal.noteDeletion(table);
     return true;
   };
-  const work = inBackground(parts, catchUp);
+  const work = scheduleTables(parts, catchUp);
   return {
     look: (table) => work.add(hex(table)),
     fill: (table) => filler.add(hex(table)),
@@ -113,21 +113,6 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
     },
     drained: () => Promise.all([work.drained(), filler.drained()]),
   };
-}
-
-/** Repeats `run` for a table, with growing pauses, until it returns true. */
-function inBackground(
-  { signal, failed }: JournalWriterParts,
-  run: (name: Hex) => Promise<boolean>,
-): TableSchedule {
-  return scheduleTables(signal, {
-    isUrgent: () => false,
-    run: (name) =>
-      run(name).catch((reason: unknown) => {
-        if (!signal.aborted) failed(reason);
-        return false;
-      }),
-  });
 }
 
 /** Has a schedule of its own, so that an input that is lost for good does not delay new records. */
@@ -144,7 +129,7 @@ function startHoleFiller(parts: JournalWriterParts): TableSchedule {
     if (input !== null) await journal.fill(table, number, input);
     return input !== null;
   };
-  return inBackground(parts, async (name) => {
+  return scheduleTables(parts, async (name) => {
     const table = unhex(name)!;
     let from = resumeAt.get(name) ?? 0;
     resumeAt.delete(name);

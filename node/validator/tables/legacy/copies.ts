@@ -1,33 +1,12 @@
-/** Asks the holders of a table which of their pages they have. */
+/** Asks the holders of a table of format 1 which of their pages they have. */
 import { randomInt } from 'node:crypto';
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
-import { shareOf } from '../share.ts';
+import type { AskSeat } from '../keeping.ts';
 import { askedPageCountMax, encodePageRequest, readPageAnswer } from '../shelf/requests.ts';
-import type { HeldTable, ListedPage } from '../supply.ts';
-
-/** Sends a request to the seat with this key. Null if the seat does not answer. */
-export type AskSeat = (key: Hex, body: Uint8Array) => Promise<Uint8Array | null>;
-
-/** In format 2, these count buckets instead of pages. */
-export type PageCensus = {
-  /** Pages that at least one of their holders lacks, or does not answer for. */
-  underreplicated: number;
-  /** Those of them that no holder has, or whose list is unavailable. */
-  unavailable: number;
-  /** Pages that this node keeps only until their holders have them. */
-  handingOver: number;
-};
-
-/** How much of a table's current version one seat holds. Empty pages do not count. Format 2 counts buckets. */
-export type TableHolding = {
-  readonly seat: number;
-  /** The number of pages in the seat's buckets. */
-  readonly due: number;
-  /** How many it claims to have; 0 if it fails to send a sample; null if it does not answer. */
-  readonly held: number | null;
-};
+import type { HeldTable } from '../supply.ts';
+import { type ListedPage, shareOf } from './page-supply.ts';
 
 export type SeatCopies = {
   /** The pages in the seat's buckets. */

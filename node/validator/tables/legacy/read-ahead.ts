@@ -4,12 +4,10 @@ import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { roundPartCodec } from '../../../../protocol/table/legacy/rounds.ts';
 import { leaseName } from '../shelf/leases.ts';
 import { askedPageCountMax } from '../shelf/requests.ts';
-import type { WantedPage } from '../supply.ts';
+import type { PageReader, WantedPage } from '../supply.ts';
 
 /** The maximum number of pages to read ahead, which is 16 MiB if all are full. */
 const aheadPageCountMax = 256;
-
-export type PageReader = (wanted: readonly WantedPage[]) => Promise<readonly (Uint8Array | null)[]>;
 
 /**
  * Returns a reader with the same results as `read`.

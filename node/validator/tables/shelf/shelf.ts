@@ -1,12 +1,11 @@
 /**
- * Stores the pages of tables.
- * Each page or blob of a table has a *lease* that says how long it is kept.
+ * The *shelf* stores the small blobs of all tables, called *pages*: patches, lists of changes, logs, the parts
+ * of rounds, and the rows of format 1. Each page or blob has a *lease* that says how long it is kept.
  *
  * Pages are in append-only files (`files.ts`), and leases in their own database (`leases.ts`).
  * A thousand pages take one write to each, no quota evicts them, and the node's votes do not queue up
- * behind them. The small blobs of a round are stored like pages. Lists and large blobs are in the blob
- * store, where their lease pins them. Most versions of a large table's pages are stored as differences
- * (`../legacy/page-differences.ts`), which nothing outside this store can see.
+ * behind them. Large blobs are in the blob store, where their lease pins them. A page that is written with a
+ * prefix may be stored as a difference (`../legacy/page-differences.ts`), which nothing outside can see.
  */
 
 import { join } from 'node:path';
@@ -17,12 +16,8 @@ import { turns } from '../../../base/async.ts';
 import { checkFlushes } from '../../../base/flushes.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { disposableFailure, StorageError } from '../../storage/error.ts';
-import {
-  type PageDisk,
-  readLeasedPages,
-  removeLeases,
-  storedForms,
-} from '../legacy/page-differences.ts';
+import { storedForms } from '../legacy/page-differences.ts';
+import { type PageDisk, readLeasedPages, removeLeases } from './disk.ts';
 import { PageFiles } from './files.ts';
 import { type Lease, leaseName, newLease, PageLeases } from './leases.ts';
 import { collectFile, migratePages, recoverPages } from './upkeep.ts';

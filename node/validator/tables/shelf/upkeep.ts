@@ -1,6 +1,6 @@
 /** Keeps page files and their leases consistent: recovery, migration and garbage collection. */
 import { mark } from '../../../../protocol/assert.ts';
-import { isIntact, type PageDisk, removeLeases } from '../legacy/page-differences.ts';
+import { isIntact, type PageDisk, removeLeases } from './disk.ts';
 import { extentEnd } from './files.ts';
 import type { Lease } from './leases.ts';
 

@@ -7,14 +7,11 @@
  * - `survey.ts` asks the holders what they have, before a node gives up patches or buckets.
  * - `store/trie-store.ts` stores the buckets.
  */
-
 import { hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
-import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import {
   separatorOf,
   type TableHead,
   type TableStore,
-  tableStore,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
@@ -30,11 +27,11 @@ import {
 } from '../../../../protocol/table/trie/view.ts';
 import { answerBytes, pacedWitness } from '../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../base/async.ts';
-import { scheduleTables } from '../schedule.ts';
-import { isReplicated, type ShareParts, storingOf } from '../share.ts';
+import { scheduleTables, type TableSchedule } from '../schedule.ts';
+import { isReplicated, type ShareParts, stateOf, storingOf } from '../share.ts';
 import type { FetchTimeouts } from '../supply.ts';
 import { copyBucket } from './copy.ts';
-import { type Following, trieFollower } from './follower.ts';
+import { type Following, type TrieFollower, trieFollower } from './follower.ts';
 import { holdersOfIndex, type TrieReader, type TrieSource } from './reader.ts';
 import type { TrieAnswers } from './requests.ts';
 import type { TrieStore } from './store/trie-store.ts';
@@ -87,11 +84,11 @@ export type TrieKeeper = TrieAnswers & {
   readonly drained: () => Promise<unknown>;
 };
 
-export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
-  const { store, reader, keys, final, failed, signal } = parts;
-  const follower = trieFollower(parts.supply, failed);
-  const finalState = (): TableStore => tableStore(new StateCursor(final().chain.map));
-  const headOf = (table: Uint8Array): TableHead => finalState().head(table).get()!;
+/** Decides from the final state which buckets and versions of a table this node keeps. */
+function keptBuckets(parts: TrieKeeperParts) {
+  const { store, keys, final, signal } = parts;
+  const finalState = (): TableStore => stateOf(final());
+  const headOf = (table: Uint8Array): TableHead => finalState().head(table).existing();
   /** The last final version whose patches have been applied. */
   const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root' | 'transitions'>>();
   const versionsOf: TrieKeeper['versionsOf'] = async (table) => {
@@ -128,120 +125,143 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
     const limits = { signal, fetchTimeoutMs, waitsForPeers: true };
     return { table, adversary: headOf(table).adversary, versions, wanted, ...limits };
   };
-  const lacking = ({ versions, wanted }: Following, root: Uint8Array): readonly number[] =>
-    wanted.filter((bucket) => !versions.has(versions.get(root), bucket));
+  return { finalState, headOf, reached, versionsOf, ownBuckets, share, following };
+}
 
-  /** Returns false if some bucket is unavailable. */
-  const copyVersion = async (of: Following, size: TableOutcomeSize): Promise<boolean> => {
-    const { table, versions } = of;
-    const source = { ...of, root: size.root };
-    await follower.reach(of, size);
-    if (lacking(of, size.root).length === 0) return true;
-    if (versions.get(size.root) === null) {
-      const query = spanQuery(grains.buckets);
-      const view = await reader.first(source, query);
-      if (view?.separator === versions.separator && (await reader.fill(source, view, [query])))
-        versions.put(size.root, bucketsOf(view.pieces(query).map((one) => TrieNode.stub(one))));
-    }
-    const own = ownBuckets(table);
-    const ownFirst = (a: number, b: number) => Number(own.includes(b)) - Number(own.includes(a));
-    for (const bucket of lacking(of, size.root).toSorted(ownFirst)) {
-      const version = versions.get(size.root);
-      if (version === null || versions.has(version, bucket)) continue;
-      if (await versions.pinned(() => copyBucket(reader, source, versions, version, bucket))) {
-        parts.copied(table);
-        // The holders keep earlier versions only for a while, so the next bucket comes from the latest.
-        const latest = [headOf(table), storingOf(final(), table)];
-        const isOld = !latest.some((one) => one !== null && sameBytes(one.root, size.root));
-        if (isOld && source.fetchTimeoutMs > 0) return true;
-      }
-      // The timeout applies once, to all buckets together.
-      else source.fetchTimeoutMs = 0;
-    }
-    await follower.reach(of, size, true);
-    return lacking(of, size.root).length === 0;
-  };
-  const copyTable = async (table: Uint8Array): Promise<boolean> => {
-    let isComplete = true;
-    for (const sizeOf of [() => headOf(table), () => storingOf(final(), table)]) {
-      const size = sizeOf();
-      if (size === null || formatOf(size) === 1) continue;
-      const of = await following(table);
-      const stateOf = () => `${of.versions.get(size.root) === null} ${lacking(of, size.root)}`;
-      const before = stateOf();
-      if (!(await copyVersion(of, size))) isComplete = false;
-      // Without progress, the holder would at once ask for another attempt.
-      if (stateOf() !== before || lacking(of, size.root).length === 0) parts.copied(table);
-    }
-    return isComplete;
-  };
-  const copier = scheduleTables(signal, {
-    isUrgent: (name) => storingOf(final(), unhex(name)!) !== null,
-    run: (name) =>
-      copyTable(unhex(name)!).catch((reason: unknown) => {
-        if (!signal.aborted) failed(reason);
-        return false;
-      }),
-  });
+type KeeperContext = TrieKeeperParts &
+  ReturnType<typeof keptBuckets> & { readonly follower: TrieFollower };
 
-  const hold: TrieKeeper['hold'] = async (table, size) => {
-    const head = headOf(table);
-    const own = ownBuckets(table);
-    const of = await following(table);
-    const { versions } = of;
-    if (of.wanted.length === 0) return true;
-    await follower.reach(of, size);
-    // Taken before the flush, so that a bucket that arrives during it does not count.
+function lacking({ versions, wanted }: Following, root: Uint8Array): readonly number[] {
+  return wanted.filter((bucket) => !versions.has(versions.get(root), bucket));
+}
+
+/** Returns false if some bucket is unavailable. */
+async function copyVersion(
+  context: KeeperContext,
+  of: Following,
+  size: TableOutcomeSize,
+): Promise<boolean> {
+  const { follower, reader, final, headOf, ownBuckets, copied } = context;
+  const { table, versions } = of;
+  const source = { ...of, root: size.root };
+  await follower.reach(of, size);
+  if (lacking(of, size.root).length === 0) return true;
+  if (versions.get(size.root) === null) {
+    const query = spanQuery(grains.buckets);
+    const view = await reader.first(source, query);
+    if (view?.separator === versions.separator && (await reader.fill(source, view, [query])))
+      versions.put(size.root, bucketsOf(view.pieces(query).map((one) => TrieNode.stub(one))));
+  }
+  const own = ownBuckets(table);
+  const ownFirst = (a: number, b: number) => Number(own.includes(b)) - Number(own.includes(a));
+  for (const bucket of lacking(of, size.root).toSorted(ownFirst)) {
     const version = versions.get(size.root);
-    const isHead = sameBytes(size.root, head.root);
-    if (!isHead) await store.flush(table, final().chain.header.timeMs);
-    else if (version !== null) {
-      versions.renew(version);
-      const last = reached.get(versions);
-      // The lanes of a failed transition leave garbage, and no new version would free its space.
-      const hasEndedUnchanged =
-        last !== undefined &&
-        last.transitions < head.transitions &&
-        sameBytes(last.root, head.root);
-      if (hasEndedUnchanged) follower.relocateLater(of, head.root);
-      reached.set(versions, {
-        version: head.version,
-        root: head.root,
-        transitions: head.transitions,
-      });
+    if (version === null || versions.has(version, bucket)) continue;
+    if (await versions.pinned(() => copyBucket(reader, source, versions, version, bucket))) {
+      copied(table);
+      // The holders keep earlier versions only for a while, so the next bucket comes from the latest.
+      const latest = [headOf(table), storingOf(final(), table)];
+      const isOld = !latest.some((one) => one !== null && sameBytes(one.root, size.root));
+      if (isOld && source.fetchTimeoutMs > 0) return true;
     }
-    if (lacking(of, size.root).length > 0) copier.add(hex(table));
-    if (version === null || !own.every((bucket) => versions.has(version, bucket))) return false;
-    // The deposit is based on the size in the state, which a compromised gather could falsify.
-    const { rows = 0, bytes = 0 } = version.top ?? {};
-    return isHead || (rows === size.rows && bytes === size.bytes);
-  };
+    // The timeout applies once, to all buckets together.
+    else source.fetchTimeoutMs = 0;
+  }
+  await follower.reach(of, size, true);
+  return lacking(of, size.root).length === 0;
+}
 
-  /** Null unless this node has at least the outline of the version. */
-  const ownView = async ({ table, root, state, isLane }: Omit<TrieRead, keyof FetchTimeouts>) => {
-    const head = state.head(table).get();
-    if (head === null || formatOf(head) === 1) return null;
-    const separator = separatorOf(head);
-    if (sameBytes(root, trieRoot(separator, null))) return new TrieView(separator, null);
-    // In a lane's state, the address can belong to an earlier or a later table.
-    const stored = finalState().head(table).get();
-    if (stored === null || stored.isDeleted || separatorOf(stored) !== separator) return null;
+async function copyTable(context: KeeperContext, table: Uint8Array): Promise<boolean> {
+  const { final, headOf, following, copied } = context;
+  let isComplete = true;
+  for (const sizeOf of [() => headOf(table), () => storingOf(final(), table)]) {
+    const size = sizeOf();
+    if (size === null || formatOf(size) !== 2) continue;
     const of = await following(table);
-    if (sameBytes(root, head.root) && of.versions.get(root) === null)
-      await follower.reach(of, head);
-    const version = of.versions.get(root);
-    return version && (isLane ? of.versions.laneView(version) : of.versions.view(version));
-  };
+    const progress = () => `${of.versions.get(size.root) === null} ${lacking(of, size.root)}`;
+    const before = progress();
+    if (!(await copyVersion(context, of, size))) isComplete = false;
+    // Without progress, the holder would at once ask for another attempt.
+    if (progress() !== before || lacking(of, size.root).length === 0) copied(table);
+  }
+  return isComplete;
+}
+
+async function hold(
+  context: KeeperContext,
+  copier: TableSchedule,
+  table: Uint8Array,
+  size: TableOutcomeSize,
+): Promise<boolean> {
+  const { store, follower, final, headOf, ownBuckets, following, reached } = context;
+  const head = headOf(table);
+  const own = ownBuckets(table);
+  const of = await following(table);
+  const { versions } = of;
+  if (of.wanted.length === 0) return true;
+  await follower.reach(of, size);
+  // Taken before the flush, so that a bucket that arrives during it does not count.
+  const version = versions.get(size.root);
+  const isHead = sameBytes(size.root, head.root);
+  if (!isHead) await store.flush(table, final().chain.header.timeMs);
+  else if (version !== null) {
+    versions.renew(version);
+    const last = reached.get(versions);
+    // The lanes of a failed transition leave garbage, and no new version would free its space.
+    const hasEndedUnchanged =
+      last !== undefined && last.transitions < head.transitions && sameBytes(last.root, head.root);
+    if (hasEndedUnchanged) follower.relocateLater(of, head.root);
+    reached.set(versions, {
+      version: head.version,
+      root: head.root,
+      transitions: head.transitions,
+    });
+  }
+  if (lacking(of, size.root).length > 0) copier.add(hex(table));
+  if (version === null || !own.every((bucket) => versions.has(version, bucket))) return false;
+  // The deposit is based on the size in the state, which a compromised gather could falsify.
+  const { rows = 0, bytes = 0 } = version.top ?? {};
+  return isHead || (rows === size.rows && bytes === size.bytes);
+}
+
+/** Null unless this node has at least the outline of the version. */
+async function ownView(
+  { follower, finalState, following }: KeeperContext,
+  { table, root, state, isLane }: Omit<TrieRead, keyof FetchTimeouts>,
+): Promise<TrieView | null> {
+  const head = state.head(table).get();
+  if (head === null || formatOf(head) !== 2) return null;
+  const separator = separatorOf(head);
+  if (sameBytes(root, trieRoot(separator, null))) return new TrieView(separator, null);
+  // In a lane's state, the address can belong to an earlier or a later table.
+  const stored = finalState().head(table).get();
+  if (stored === null || stored.isDeleted || separatorOf(stored) !== separator) return null;
+  const of = await following(table);
+  if (sameBytes(root, head.root) && of.versions.get(root) === null) await follower.reach(of, head);
+  const version = of.versions.get(root);
+  return version && (isLane ? of.versions.laneView(version) : of.versions.view(version));
+}
+
+export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
+  const { store, reader, final, signal } = parts;
+  const follower = trieFollower(parts.supply, parts.failed);
+  const context = { ...parts, ...keptBuckets(parts), follower };
+  const { finalState, headOf, reached, versionsOf, share, following } = context;
+  const copier = scheduleTables(
+    parts,
+    (name) => copyTable(context, unhex(name)!),
+    (name) => storingOf(final(), unhex(name)!) !== null,
+  );
   const sourceOf = (read: TrieRead): TrieSource => ({
     ...read,
-    adversary: read.state.head(read.table).get()!.adversary,
+    adversary: read.state.head(read.table).existing().adversary,
   });
   const firstView = async (read: TrieRead, query?: TrieQuery): Promise<TrieView | null> =>
-    (await abortable(ownView(read), read.signal)) ?? reader.first(sourceOf(read), query);
+    (await abortable(ownView(context, read), read.signal)) ?? reader.first(sourceOf(read), query);
 
   return {
     share,
-    hold,
+    hold: (table, size) => hold(context, copier, table, size),
     open: async (read, queries, known) => {
       const view = known ?? (await firstView(read, queries[0]));
       return view !== null && (await reader.fill(sourceOf(read), view, queries)) ? view : null;
@@ -251,12 +271,14 @@ export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
       return view && reader.answer(sourceOf(read), view, queries);
     },
     witness: async ({ table, root, queries }) => {
-      const view = store.has(table) ? await ownView({ table, root, state: finalState() }) : null;
+      const view = store.has(table)
+        ? await ownView(context, { table, root, state: finalState() })
+        : null;
       return view && runInSlices(pacedWitness(view, queries, answerBytes), signal);
     },
     claim: async (table) => {
       const head = finalState().head(table).get();
-      if (head === null || formatOf(head) === 1) return null;
+      if (head === null || formatOf(head) !== 2) return null;
       if (!store.has(table) && share(table).length === 0) return null;
       const versions = await versionsOf(table);
       const last = reached.get(versions);

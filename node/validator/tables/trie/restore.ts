@@ -6,8 +6,7 @@
  */
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../../../protocol/bytes.ts';
-import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { type TableStore, tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import type { TableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { isSameTrie, TrieNode, trieOf } from '../../../../protocol/table/trie/node.ts';
 import { bucketPageGrain, readOffer } from '../../../../protocol/table/trie/pages.ts';
@@ -29,7 +28,7 @@ import {
 } from '../../../../protocol/table/trie/witness.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
-import type { ShareParts } from '../share.ts';
+import { type ShareParts, stateOf } from '../share.ts';
 import type { TrieKeeper } from './keeper.ts';
 import type { TrieReader } from './reader.ts';
 import { placeOfStub, unlessLost } from './store/chunks.ts';
@@ -80,13 +79,13 @@ export function trieRestorer(
   keeper: () => TrieKeeper,
 ): TrieRestorer {
   const offers = new Map<Hex, TableOffers>();
-  const finalState = (): TableStore => tableStore(new StateCursor(final().chain.map));
+  const finalState = (): TableStore => stateOf(final());
 
   /** Forgets the offers for a table that has been deleted since. */
   const offersFor = async (table: Uint8Array): Promise<TableOffers | undefined> => {
     const known = offers.get(hex(table));
     if (known === undefined) return undefined;
-    const head = finalState().head(table).get()!;
+    const head = finalState().head(table).existing();
     if (formatOf(head) === 2 && (await keeper().versionsOf(table)) === known.versions) return known;
     offers.delete(hex(table));
     return undefined;
@@ -120,8 +119,8 @@ export function trieRestorer(
     if ((await keeper().open(read, [query])) !== null) return 'available';
 
     // Otherwise a client could store all the earlier versions that the holders have given up.
-    const head = state.head(table).get()!;
-    if (formatOf(head) === 1) return 'lost';
+    const head = state.head(table).existing();
+    if (formatOf(head) !== 2) return 'lost';
     const latest = sameBytes(root, head.root)
       ? view
       : await keeper().open({ ...read, root: head.root }, [bucketsQuery]);

@@ -6,17 +6,16 @@
  */
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
-import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import { type TableHead, tableStore } from '../../../../protocol/ledger/tables/store.ts';
+import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
 import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { poll, wait } from '../../../base/async.ts';
-import type { AskSeat, PageCensus, TableHolding } from '../legacy/copies.ts';
+import type { AskSeat, PageCensus, TableHolding } from '../keeping.ts';
 import { scheduleTables } from '../schedule.ts';
-import type { FinalView, ShareParts } from '../share.ts';
+import { type FinalView, type ShareParts, stateOf } from '../share.ts';
 import type { TrieKeeper } from './keeper.ts';
 import { holdersOfIndex } from './reader.ts';
 import { encodeClaimRequest, readClaim } from './requests.ts';
@@ -75,66 +74,112 @@ function claimsFor(
   return Promise.all(rules.seats.map(({ publicKey }) => claimOf(hex(publicKey))));
 }
 
+const headIn = (view: FinalView, table: Uint8Array): TableHead =>
+  stateOf(view).head(table).existing();
+
+/** The seats that hold each bucket of the head, and those of them that have it. */
+async function survey(parts: SurveyParts, table: Uint8Array, ask: AskSeat) {
+  const { keeper, final } = parts;
+  const view = final();
+  const head = headIn(view, table);
+  const claims = await claimsFor(parts, ask, view, table, head);
+  const buckets = holdersOfIndex({ ...head, table }, view.rules).map((holders, bucket) => ({
+    holders,
+    having: holders.filter((seat) => claims[seat]?.[bucket] === true),
+  }));
+  const versions = await keeper.versionsOf(table);
+  const stubs = versions.get(head.root)?.buckets;
+  const share = keeper.share(table);
+  const leaving = [...buckets.keys()].filter(
+    (bucket) => versions.copies[bucket] !== null && !share.includes(bucket),
+  );
+  const filled = buckets.filter((_, bucket) => stubs?.[bucket] !== null);
+  return { view, claims, buckets, filled, leaving, versions };
+}
+
+/** Returns whether this node then keeps nothing but its share. @see spec/protocol/storage.md B42 */
+async function release(parts: SurveyParts, table: Uint8Array): Promise<boolean> {
+  const { store, shelf, keys, final } = parts;
+  if (formatOf(headIn(final(), table)) !== 2) return true;
+  await store.flush(table, final().chain.header.timeMs);
+  const { view, buckets, leaving, versions } = await survey(parts, table, parts.ask);
+  const { chain, rules } = view;
+  const head = headIn(final(), table);
+  // If the seats have changed meanwhile, the answers may have come from former holders.
+  if (formatOf(head) !== 2 || !sameBytes(rules.seatSet, final().rules.seatSet)) return false;
+  mark('B42');
+  const handedOver = leaving.filter(
+    (at) => buckets[at]!.having.length === buckets[at]!.holders.length,
+  );
+  if (handedOver.length > 0) versions.release(versions.get(head.root), handedOver);
+  const isSafe = buckets.every(({ holders, having }) => 2 * having.length > holders.length);
+  if (isSafe) {
+    const { timeMs } = chain.header;
+    const runMs = stateOf(view).run(table).get()?.timeMs ?? timeMs + 1;
+    const nothing = { own: new Set<Hex>(), all: new Set<Hex>() };
+    await shelf.settle(table, { versions: nothing, runMs, timeMs, epoch: rules.epoch });
+  }
+  const isDone = isSafe && leaving.every((bucket) => versions.copies[bucket] === null);
+  if (isDone && seatIndex(rules.seats, keys) === null) await store.drop(table);
+  return isDone;
+}
+
+async function lostRows(parts: SurveyParts, table: Uint8Array, ask: AskSeat): Promise<number> {
+  const { keeper, final, signal } = parts;
+  const view = final();
+  const head = headIn(view, table);
+  const claims = await claimsFor(parts, ask, view, table, head);
+  // A holder can copy a bucket from any seat, and most seats keep all of a small table.
+  const isLost = (bucket: number): boolean => !claims.some((claim) => claim?.[bucket]);
+  const query = spanQuery(grains.buckets);
+  const state = stateOf(view);
+  const read = { table, root: head.root, state, signal, fetchTimeoutMs: lagMs };
+  const outline = await keeper.open(read, [query]);
+  if (outline === null) return head.rows;
+  return sum(outline.pieces(query), ({ prefix, rows }) =>
+    isLost(bucketIndexOf(prefix)) ? rows : 0,
+  );
+}
+
+async function scrub(
+  { store, keeper, final, signal }: SurveyParts,
+  table: Uint8Array,
+): Promise<void> {
+  const versions = await keeper.versionsOf(table);
+  versions.segments.reopen();
+  for (const bucket of versions.copies.keys()) {
+    const stub = versions.copies[bucket];
+    if (!stub) continue;
+    let bytes = 0;
+    try {
+      for (const length of versions.chunks.verify(stub)) {
+        bytes += length;
+        if (bytes < scrubPace.bytes) continue;
+        await wait(bytes / scrubPace.bytesPerMs, signal);
+        bytes = 0;
+      }
+    } catch (error) {
+      if (!(error instanceof LostChunk)) throw error;
+      // This does nothing if the copy has only become too old meanwhile.
+      versions.distrust(stub);
+    }
+    await wait(bytes / scrubPace.bytesPerMs, signal);
+  }
+  // New versions relocate old chunks, so this is only for a table that does not change.
+  const { version } = headIn(final(), table);
+  while (headIn(final(), table).version === version && (await keeper.compact(table)))
+    await wait(compactionPauseMs, signal);
+  // Only a restart reads the record of a version, so its loss would go unnoticed until then.
+  const latest = versions.get(headIn(final(), table).root);
+  if (latest !== null) versions.put(latest.root, latest.buckets);
+  await store.flush(table, final().chain.header.timeMs);
+}
+
 export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
-  const { store, keeper, shelf, keys, final, failed, signal } = parts;
-  const headIn = ({ chain }: FinalView, table: Uint8Array): TableHead =>
-    tableStore(new StateCursor(chain.map)).head(table).get()!;
+  const { store, final, signal } = parts;
   const timers = new Map<Hex, NodeJS.Timeout>();
   signal.addEventListener('abort', () => timers.forEach(clearTimeout));
-
-  /** The seats that hold each bucket of the head, and those of them that have it. */
-  const survey = async (table: Uint8Array, ask: AskSeat) => {
-    const view = final();
-    const head = headIn(view, table);
-    const claims = await claimsFor(parts, ask, view, table, head);
-    const buckets = holdersOfIndex({ ...head, table }, view.rules).map((holders, bucket) => ({
-      holders,
-      having: holders.filter((seat) => claims[seat]?.[bucket] === true),
-    }));
-    const versions = await keeper.versionsOf(table);
-    const stubs = versions.get(head.root)?.buckets;
-    const share = keeper.share(table);
-    const leaving = [...buckets.keys()].filter(
-      (bucket) => versions.copies[bucket] !== null && !share.includes(bucket),
-    );
-    const filled = buckets.filter((_, bucket) => stubs?.[bucket] !== null);
-    return { view, claims, buckets, filled, leaving, versions };
-  };
-
-  /** Returns whether this node then keeps nothing but its share. @see spec/protocol/storage.md B42 */
-  const release = async (table: Uint8Array): Promise<boolean> => {
-    if (formatOf(headIn(final(), table)) === 1) return true;
-    await store.flush(table, final().chain.header.timeMs);
-    const { view, buckets, leaving, versions } = await survey(table, parts.ask);
-    const { chain, rules } = view;
-    const head = headIn(final(), table);
-    // If the seats have changed meanwhile, the answers may have come from former holders.
-    if (formatOf(head) === 1 || !sameBytes(rules.seatSet, final().rules.seatSet)) return false;
-    mark('B42');
-    const handedOver = leaving.filter(
-      (at) => buckets[at]!.having.length === buckets[at]!.holders.length,
-    );
-    if (handedOver.length > 0) versions.release(versions.get(head.root), handedOver);
-    const isSafe = buckets.every(({ holders, having }) => 2 * having.length > holders.length);
-    if (isSafe) {
-      const { timeMs } = chain.header;
-      const runMs = tableStore(new StateCursor(chain.map)).run(table).get()?.timeMs ?? timeMs + 1;
-      const nothing = { own: new Set<Hex>(), all: new Set<Hex>() };
-      await shelf.settle(table, { versions: nothing, runMs, timeMs, epoch: rules.epoch });
-    }
-    const isDone = isSafe && leaving.every((bucket) => versions.copies[bucket] === null);
-    if (isDone && seatIndex(rules.seats, keys) === null) await store.drop(table);
-    return isDone;
-  };
-  const work = scheduleTables(signal, {
-    isUrgent: () => false,
-    run: (name) =>
-      release(unhex(name)!).catch((reason: unknown) => {
-        if (!signal.aborted) failed(reason);
-        return false;
-      }),
-  });
-
+  const work = scheduleTables(parts, (name) => release(parts, unhex(name)!));
   return {
     look: (table) => {
       const name = hex(table);
@@ -146,7 +191,7 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       timers.set(name, setTimeout(start, surveyDelayMs));
     },
     holdings: async (table, ask = parts.ask) => {
-      const { claims, filled } = await survey(table, ask);
+      const { claims, filled } = await survey(parts, table, ask);
       return claims.map((claim, seat) => ({
         seat,
         due: filled.filter(({ holders }) => holders.includes(seat)).length,
@@ -155,58 +200,15 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
     },
     count: async (table, ask, census) => {
       await store.flush(table, final().chain.header.timeMs);
-      const { filled, leaving } = await survey(table, ask);
+      const { filled, leaving } = await survey(parts, table, ask);
       census.underreplicated += filled.filter(
         (one) => one.having.length < one.holders.length,
       ).length;
       census.unavailable += filled.filter(({ having }) => having.length === 0).length;
       census.handingOver += leaving.length;
     },
-    lostRows: async (table, ask) => {
-      const view = final();
-      const head = headIn(view, table);
-      const claims = await claimsFor(parts, ask, view, table, head);
-      // A holder can copy a bucket from any seat, and most seats keep all of a small table.
-      const isLost = (bucket: number): boolean => !claims.some((claim) => claim?.[bucket]);
-      const query = spanQuery(grains.buckets);
-      const state = tableStore(new StateCursor(view.chain.map));
-      const read = { table, root: head.root, state, signal, fetchTimeoutMs: lagMs };
-      const outline = await keeper.open(read, [query]);
-      if (outline === null) return head.rows;
-      return sum(outline.pieces(query), ({ prefix, rows }) =>
-        isLost(bucketIndexOf(prefix)) ? rows : 0,
-      );
-    },
-    scrub: async (table) => {
-      const versions = await keeper.versionsOf(table);
-      versions.segments.reopen();
-      for (const bucket of versions.copies.keys()) {
-        const stub = versions.copies[bucket];
-        if (!stub) continue;
-        let bytes = 0;
-        try {
-          for (const length of versions.chunks.verify(stub)) {
-            bytes += length;
-            if (bytes < scrubPace.bytes) continue;
-            await wait(bytes / scrubPace.bytesPerMs, signal);
-            bytes = 0;
-          }
-        } catch (error) {
-          if (!(error instanceof LostChunk)) throw error;
-          // This does nothing if the copy has only become too old meanwhile.
-          versions.distrust(stub);
-        }
-        await wait(bytes / scrubPace.bytesPerMs, signal);
-      }
-      // New versions relocate old chunks, so this is only for a table that does not change.
-      const { version } = headIn(final(), table);
-      while (headIn(final(), table).version === version && (await keeper.compact(table)))
-        await wait(compactionPauseMs, signal);
-      // Only a restart reads the record of a version, so its loss would go unnoticed until then.
-      const latest = versions.get(headIn(final(), table).root);
-      if (latest !== null) versions.put(latest.root, latest.buckets);
-      await store.flush(table, final().chain.header.timeMs);
-    },
+    lostRows: (table, ask) => lostRows(parts, table, ask),
+    scrub: (table) => scrub(parts, table),
     drained: work.drained,
   };
 }

@@ -1,8 +1,10 @@
-/** Connects the parts that keep the tables of format 2 on a node. `keeper.ts` describes them. */
+/** Connects the parts that keep the tables of format 2 (see `keeper.ts`), and implements `../keeping.ts`. */
 import { join } from 'node:path';
+import { seatIndex } from '../../../../protocol/replica/epoch.ts';
+import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { HolderAsker } from '../ask-holders.ts';
-import type { AskSeat } from '../legacy/copies.ts';
-import { replicatedBytesMax, type ShareParts } from '../share.ts';
+import type { AskSeat, FormatKeeping, HoldRequest } from '../keeping.ts';
+import { replicatedBytesMax, type ShareParts, storingOf } from '../share.ts';
 import { startTrieKeeper, type TrieKeeper } from './keeper.ts';
 import { trieReader } from './reader.ts';
 import { type TrieRestorer, trieRestorer } from './restore.ts';
@@ -49,4 +51,48 @@ export async function openTries(parts: NodeTriesParts): Promise<NodeTries> {
   const { look: survey, ...surveyor } = startTrieSurveyor({ ...parts, store, keeper });
   const drained = () => Promise.all([keeper.drained(), surveyor.drained()]);
   return { ...store, ...keeper, ...restorer, ...surveyor, survey, drained };
+}
+
+export type TrieKeeping = FormatKeeping & {
+  /** Confirms the version that waits for `stored`, if the seat has its share. Missing buckets are copied. */
+  readonly holdNext: (request: HoldRequest) => Promise<void>;
+};
+
+export function trieKeeping(
+  { shelf, supply, keys, final }: ShareParts,
+  tries: NodeTries,
+): TrieKeeping {
+  const holdNext: TrieKeeping['holdNext'] = async ({ table, confirm }) => {
+    const latest = final();
+    const next = storingOf(latest, table);
+    if (next === null || formatOf(next) !== 2) return;
+    const isWhole = await tries.hold(table, next);
+    if (isWhole && seatIndex(latest.rules.seats, keys) !== null)
+      confirm(next.root, latest.rules.seatSet);
+  };
+  return {
+    has: tries.has,
+    hold: async (request) => {
+      const { table, head } = request;
+      const isSeat = seatIndex(request.final.rules.seats, keys) !== null;
+      if (!isSeat && !tries.has(table) && !shelf.hasAny(table)) return true;
+      tries.survey(table);
+      await tries.hold(table, head);
+      await holdNext(request);
+      return true;
+    },
+    holdNext,
+    // Each `hold` checks all buckets anyway.
+    doubt: () => {},
+    drop: tries.drop,
+    scrub: ({ table }) => tries.scrub(table),
+    count: ({ table, ask }, census) => tries.count(table, ask, census),
+    lost: ({ table, ask }) => tries.lostRows(table, ask),
+    holdings: ({ table, ask }) => tries.holdings(table, ask),
+    laneReader: ({ kind, table, job }, _duty, limits) => ({
+      read: (wanted) => supply.pages({ table, adversary: job.adversary }, wanted, limits),
+      // A step reads its own lists of changes.
+      readsOwnWrites: kind !== 'gather',
+    }),
+  };
 }

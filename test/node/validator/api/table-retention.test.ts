@@ -12,8 +12,8 @@ const table = new Uint8Array(32);
 
 const storeAfter = (overwrittenCount: number) =>
   ({
-    head: () => ({ get: () => ({ transitions: transitionCountMax + overwrittenCount }) }),
-    transition: () => ({ get: () => ({ timeMs: 50 }) }),
+    head: () => ({ existing: () => ({ transitions: transitionCountMax + overwrittenCount }) }),
+    transition: () => ({ existing: () => ({ timeMs: 50 }) }),
   }) as unknown as TableStore;
 
 test.each([

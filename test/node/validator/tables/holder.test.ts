@@ -7,8 +7,12 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
 import { startHolder } from '../../../../node/validator/tables/holder.ts';
+import { pageKeeping } from '../../../../node/validator/tables/legacy/keeping.ts';
+import type {
+  ListedPage,
+  PageSupply,
+} from '../../../../node/validator/tables/legacy/page-supply.ts';
 import type { NamedPage } from '../../../../node/validator/tables/shelf/shelf.ts';
-import type { ListedPage, TableSupply } from '../../../../node/validator/tables/supply.ts';
 import { openTables } from '../../../../node/validator/tables/tables.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
@@ -109,7 +113,7 @@ test.each<[string, Forgery, number]>([
     const [page] = world.host.pages(world.store.run(table).get()!.stage.root);
     const listed = { ...page!, name: hex(page!.cid), ...forgery.listed };
     const bytes = new Uint8Array(listed.bytes + (forgery.extraBytes ?? 0));
-    const supply: Partial<TableSupply> = {
+    const supply: Partial<PageSupply> = {
       setBases: () => {},
       list: async () => ({ pages: [listed], bytes: 100, count: 1 }),
       fetch: async (_of, wanted, _limits, take) => take(wanted.map(({ cid }) => ({ cid, bytes }))),
@@ -118,7 +122,7 @@ test.each<[string, Forgery, number]>([
     let settled = 0;
     let confirmations = 0;
     const seat = tableHolders(world.head(table), world.rules)[bucketOf(table, page!.prefix)]![0]!;
-    const holder = startHolder({
+    const parts = {
       shelf: {
         pin: async () => {},
         lacking: (_table: Uint8Array, pages: readonly ListedPage[]) => pages,
@@ -131,7 +135,9 @@ test.each<[string, Forgery, number]>([
       final: () => ({ chain: world.tip, rules: world.rules }),
       submit: () => confirmations++,
       failed: fail,
-    } as never);
+    };
+    const keepings = { 1: pageKeeping(parts as never) };
+    const holder = startHolder({ ...parts, keepings, followConversion: async () => {} } as never);
     holder.look(table);
     expect(await whenQuiet(() => settled)).toBeGreaterThan(0);
     await holder.stop();

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { pageKeeping } from '../../../../node/validator/tables/legacy/keeping.ts';
 import { restorePage } from '../../../../node/validator/tables/legacy/restore.ts';
 import {
   type MaintenanceParts,
@@ -43,13 +44,14 @@ async function formerHolder(roles: readonly string[] = []) {
   const versions = { own: new Set([]), all: new Set([page.name]) };
   await shelf.settle(table, { versions, runMs: 0, epoch: 0, timeMs: 0 });
   let { rules } = world;
+  const final = () => ({ chain: world.tip, rules });
+  const supply = { blob: async () => null, list: async () => ({ pages: [page] }) };
+  const pages = pageKeeping({ shelf, supply, final, released: () => {} } as never);
   const parts: MaintenanceParts = {
-    shelf,
-    supply: { blob: async () => null, list: async () => ({ pages: [page] }) } as never,
+    keepings: { 1: pages, 2: { has: () => false } as never },
     index: { list: () => [{ ...world.head(table), address: table }], store: () => world.store },
-    tries: { has: () => false } as never,
     keys: null,
-    final: () => ({ chain: world.tip, rules }),
+    final,
     ask: async (key, body) => {
       const role = roles[holders.indexOf(key)];
       if (role === 'silent') return null;
@@ -61,7 +63,6 @@ async function formerHolder(roles: readonly string[] = []) {
       };
       return answerTableRequest(disk, () => bytes, body);
     },
-    released: () => {},
     failed: (reason) => expect.unreachable(`${reason}`),
     signal: new AbortController().signal,
   };
@@ -98,7 +99,7 @@ test.each([
 ])('an offered page is stored only if it is lost and genuine: %s', async (state, atPeers, sent) => {
   const { parts, shelf } = await formerHolder();
   await shelf.drop(table);
-  const node = { ...parts, supply: { pages: async () => [atPeers] } } as never;
+  const node = { ...parts, shelf, supply: { pages: async () => [atPeers] } } as never;
   const offered = { ...page, bytes: sent };
   expect(await restorePage(node, { table, adversary: 'max' }, offered, parts.signal)).toBe(state);
   expect(shelf.has(table, page.cid)).toBe(state === 'restored');

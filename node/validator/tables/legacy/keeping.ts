@@ -1,0 +1,167 @@
+/**
+ * Keeps the tables of format 1, whose root names a list of pages. The pages are on the shelf.
+ *
+ * - `page-supply.ts` gets lists and pages, and `read-ahead.ts` batches the reads of a step.
+ * - `hold.ts` stores the seat's share of each version.
+ * - `copies.ts` asks the holders which pages they have, and `restore.ts` accepts lost ones from clients.
+ * - `page-delta.ts` describes a page by its changed rows, for peers and for `page-differences.ts`.
+ *
+ * This file implements the interface of `../keeping.ts`.
+ */
+import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
+import type { TableLaneTask } from '../../../../protocol/ledger/tables/run-lane.ts';
+import { cidCodec, isCid, listBlobBytesMax } from '../../../../protocol/merkle/blob.ts';
+import { type Cid, rawCodec } from '../../../../protocol/merkle/cid.ts';
+import type { Duty } from '../../../../protocol/replica/effect.ts';
+import { sum } from '../../../../protocol/table/messages.ts';
+import { wait } from '../../../base/async.ts';
+import type { Blobs } from '../../storage/blobs/blobs.ts';
+import type {
+  FormatKeeping,
+  KeptTable,
+  LaneReader,
+  PageCensus,
+  SurveyedTable,
+} from '../keeping.ts';
+import { rotated } from '../maintenance.ts';
+import type { NodeTables } from '../node-tables.ts';
+import { stateOf } from '../share.ts';
+import { askedPageCountMax } from '../shelf/requests.ts';
+import { emptyBlobCid, type FetchTimeouts, readTimeoutMs } from '../supply.ts';
+import { classifyPages, surveyCopies } from './copies.ts';
+import { fetchTimeoutMs, holdPages, type PageParts } from './hold.ts';
+import { readingAhead } from './read-ahead.ts';
+import { restorePage } from './restore.ts';
+
+/** The scrub reads about 2 MiB per second, and at most 512 KiB at once, so that votes do not wait. */
+const scrubPace = { bytesPerMs: 2_048, pageCount: 8 };
+/** The pause for each page of a census: 32 kB per second to a holder. */
+const censusPageMs = 1;
+
+export type PageKeepingParts = PageParts & {
+  readonly blobs: Blobs;
+  /** Called after pages of a table were released. */
+  readonly released: (table: Uint8Array) => void;
+  /** Called after a client has restored a page or a list. */
+  readonly restored: (table: Uint8Array) => void;
+};
+
+export type PageKeeping = FormatKeeping & Pick<NodeTables, 'readPage' | 'offer'>;
+
+export function pageKeeping(parts: PageKeepingParts): PageKeeping {
+  const { shelf, supply, final } = parts;
+  const settled = new Map<Hex, string>();
+  return {
+    has: (table) => shelf.bytes(table).held > 0,
+    hold: (request) => holdPages(parts, settled, request),
+    doubt: (table) => void settled.delete(hex(table)),
+    drop: async (table) => void settled.delete(hex(table)),
+    scrub: (kept) => scrubPages(parts, kept),
+    count: (surveyed, census) => countPages(parts, surveyed, census),
+    lost: async ({ table, head, ask, signal }) => {
+      const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
+      if (listing === null) return head.rows;
+      const { rules } = final();
+      const survey = { table, adversary: head.adversary, rules, ask, isSampled: false };
+      const { none = [] } = await classifyPages({ ...survey, pages: listing.pages });
+      return sum(none, ({ rows }) => rows);
+    },
+    holdings: async ({ table, head, ask, signal }, isConnected) => {
+      const { rules } = final();
+      const listing = await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs });
+      if (listing === null) return null;
+      const survey = { table, adversary: head.adversary, rules, ask, isSampled: true };
+      const copies = await surveyCopies({ ...survey, pages: listing.pages });
+      return copies.map(({ due, held }, seat) => ({
+        seat,
+        due: due.length,
+        held: held !== null && isConnected(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
+      }));
+    },
+    laneReader: (task, duty, limits) => pagedLaneReader(parts, task, duty, limits),
+    readPage: async (table, { cid, prefix, bytes }, signal) => {
+      const head = stateOf(final()).head(table).get();
+      const isPage = isCid(cid) && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix);
+      if (head === null || !isPage) return null;
+      if (sameBytes(cid, emptyBlobCid)) return new Uint8Array(0);
+      const limits = { signal, fetchTimeoutMs: readTimeoutMs };
+      const of = { table, adversary: head.adversary };
+      const [page] = await supply.pages(of, [{ cid, prefix }], limits);
+      return page != null && page.length <= bytes ? page : null;
+    },
+    offer: async (table, page, signal) => {
+      const { adversary } = stateOf(final()).head(table).existing();
+      const state = await restorePage(parts, { table, adversary }, page, signal);
+      if (state === 'restored') parts.restored(table);
+      return state;
+    },
+  };
+}
+
+function pagedLaneReader(
+  { supply }: PageParts,
+  task: TableLaneTask,
+  { lane, lanes }: Duty,
+  limits: FetchTimeouts,
+): LaneReader {
+  const of = { table: task.table, adversary: task.job.adversary };
+  // The steps of a conversion make a trie.
+  const isPagedStep = task.kind === 'step' && task.input.format === 1;
+  const ownParts = isPagedStep ? task.parts.filter((_, at) => at % lanes === lane) : [];
+  const read = readingAhead(
+    ownParts.filter((cid) => cidCodec(cid as Cid) === rawCodec),
+    (wanted) => supply.pages(of, wanted, limits),
+    (wanted) => supply.pages(of, wanted, { signal: limits.signal, fetchTimeoutMs: 0 }),
+  );
+  // A group may merge pages that it has just written.
+  return { read, readsOwnWrites: task.kind !== 'gather' && !isPagedStep };
+}
+
+async function scrubPages(
+  { shelf, supply }: PageParts,
+  { table, head, signal }: KeptTable,
+): Promise<void> {
+  await supply.blob(head.root, listBlobBytesMax, { signal, fetchTimeoutMs });
+  const held = rotated(shelf.held(table));
+  for (let at = 0; at < held.length; at += scrubPace.pageCount) {
+    const cids = held.slice(at, at + scrubPace.pageCount).map(({ name }) => unhex(name)!);
+    const pages = await shelf.read(table, cids);
+    const bytes = pages.reduce((sum, page) => sum + (page?.length ?? 0), 0);
+    await wait(bytes / scrubPace.bytesPerMs, signal);
+  }
+}
+
+async function countPages(
+  { shelf, supply, final, released }: PageKeepingParts,
+  { table, head, ask, signal }: SurveyedTable,
+  census: PageCensus,
+): Promise<void> {
+  const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
+  if (listing === null) {
+    census.underreplicated += head.pages;
+    census.unavailable += head.pages;
+    return;
+  }
+  const leaving = new Set(
+    shelf.held(table).flatMap(({ name, leftEpoch }) => (leftEpoch === null ? [] : name)),
+  );
+  census.handingOver += leaving.size;
+  for (let at = 0; at < listing.pages.length; at += askedPageCountMax.presence) {
+    const pages = listing.pages.slice(at, at + askedPageCountMax.presence);
+    const { rules } = final();
+    const survey = { table, adversary: head.adversary, rules, ask };
+    const { all = [], none = [] } = await classifyPages({ ...survey, pages, isSampled: false });
+    census.underreplicated += pages.length - all.length;
+    census.unavailable += none.length;
+    const claimed = all.filter(({ name }) => leaving.has(name));
+    const { all: safe } = await classifyPages({ ...survey, pages: claimed, isSampled: true });
+    // If the seats have changed meanwhile, the answers may have come from former holders.
+    if (safe !== undefined && sameBytes(rules.seatSet, final().rules.seatSet)) {
+      const names = safe.map(({ name }) => name);
+      await shelf.release(table, names, final().chain.header.timeMs);
+      census.handingOver -= names.length;
+      released(table);
+    }
+    await wait(pages.length * censusPageMs, signal);
+  }
+}
