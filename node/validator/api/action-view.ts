@@ -8,7 +8,7 @@ import {
 } from '../../../protocol/ledger/tables/owners.ts';
 import { formatCid, isCid } from '../../../protocol/merkle/cid.ts';
 import { digestBytes } from '../../../protocol/params.ts';
-import { conversionRequest } from '../../../protocol/table/encoding/change.ts';
+import { conversionRequest, createdFormat } from '../../../protocol/table/encoding/change.ts';
 
 function plain(value: unknown, name = ''): unknown {
   if (typeof value === 'bigint') return `${value}`;
@@ -36,7 +36,7 @@ export function actionView(action: Action): Record<string, unknown> {
   const decision = change.kind === 'convert' ? conversionRequest(change) : change;
   return {
     ...Object(plain(change)),
-    ...('separator' in change && { tableFormat: 2 }),
+    ...(change.kind === 'create' && createdFormat(change).format === 2 && { tableFormat: 2 }),
     kind: `table ${change.kind}`,
     ...(isDecision && { decision: hex(decisionId(decision as Decision)) }),
   };

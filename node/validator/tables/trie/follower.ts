@@ -4,6 +4,7 @@ import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { cidCodec, isCid, rawCodec } from '../../../../protocol/merkle/cid.ts';
+import { patchOf, type TableOutcomeSize } from '../../../../protocol/table/encoding/rounds.ts';
 import { bucketCount } from '../../../../protocol/table/holders.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
 import { InvalidRow } from '../../../../protocol/table/row.ts';
@@ -28,13 +29,6 @@ const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
 const compactedCountMax = 4_096;
 const cachedCount = 8;
 
-/** A version in the state, with the patch that led to it. */
-export type PatchedVersion = {
-  readonly root: Uint8Array;
-  readonly rows: number;
-  readonly patch?: Uint8Array | null;
-};
-
 export type Following = HeldTable &
   FetchTimeouts & {
     readonly versions: TrieVersions;
@@ -49,7 +43,7 @@ export type TrieFollower = {
    * Applies as many patches as are available. The caller checks which buckets it then has.
    * @param isThorough - Follows the patches back however far, because no peer has the buckets.
    */
-  readonly reach: (of: Following, target: PatchedVersion, isThorough?: boolean) => Promise<void>;
+  readonly reach: (of: Following, target: TableOutcomeSize, isThorough?: boolean) => Promise<void>;
   /** Relocates some chunks of a version without changing it. Returns false if there is little garbage. */
   readonly compact: (of: Following, root: Uint8Array) => Promise<boolean>;
   /** Relocates in the background, as `reach` does after each new version. */
@@ -79,7 +73,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
   };
 
   /** The patches since the last version in which this node had each bucket, newest first. */
-  const stepsTo = async (of: Following, target: PatchedVersion, isThorough: boolean) => {
+  const stepsTo = async (of: Following, target: TableOutcomeSize, isThorough: boolean) => {
     const { versions } = of;
     const lacksIn = (root: Uint8Array) => (bucket: number) =>
       !versions.has(versions.get(root), bucket);
@@ -90,7 +84,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
     const steps: PatchStep[] = [];
     let lacking = of.wanted.filter(lacksIn(target.root));
     let rowsLeft = lagMax.tables * target.rows + lagMax.rows;
-    for (let { root, patch: cid } = target; lacking.length > 0 && cid; ) {
+    for (let root = target.root, cid = patchOf(target); lacking.length > 0 && cid; ) {
       if (!isThorough && (steps.length === lagMax.versions || rowsLeft < 0)) break;
       const patch = await patchAt(of, cid);
       if (patch === null) break;
@@ -137,7 +131,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
     });
   };
 
-  const follow = async (of: Following, target: PatchedVersion, isThorough: boolean) => {
+  const follow = async (of: Following, target: TableOutcomeSize, isThorough: boolean) => {
     // A thorough search can take minutes, during which other work must go on.
     const found = isThorough ? await stepsTo(of, target, true) : null;
     let latest: Uint8Array | null = null;

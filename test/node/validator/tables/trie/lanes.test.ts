@@ -146,7 +146,15 @@ test.each([
   [new TypeError(), undefined],
 ])('a seat abstains only for such a loss: %s', async (error, reason) => {
   const { head, map } = new TableHistory('/');
-  const input = { root: head.root, batch: null, isEach: false, values: [], fuel: 0n, patch: null };
+  const input = {
+    format: 2,
+    root: head.root,
+    batch: null,
+    isEach: false,
+    values: [],
+    fuel: 0n,
+    patch: null,
+  };
   const task = { kind: 'gather', table: loneTable, job: {}, input };
   const duty = { task: { map }, lane: 0, lanes: 1 };
   const parts = {
