@@ -78,12 +78,8 @@ export {
 export { boot, type Kept, nothingKept, type ReplicaSetup } from './replica/boot.ts';
 export type { Duty, Effect } from './replica/effect.ts';
 export type { Input, LaneOutcome, Topic } from './replica/input.ts';
-export {
-  describeJob,
-  type LeadingClaim,
-  type ProvisionalJob,
-  type ProvisionalLane,
-} from './replica/job-progress.ts';
+export { describeJob, type ProvisionalJob } from './replica/job-progress.ts';
+export type { LeadingClaim, ProvisionalLane } from './replica/lane-handler.ts';
 export { type Stepped, step } from './replica/replica.ts';
 export type { ReplicaState } from './replica/state.ts';
 export { serveFromMemory } from './replica/sync.ts';

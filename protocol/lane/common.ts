@@ -6,7 +6,7 @@
  * A lane ends as accepted, contradiction, abstained or expired. It is a pure function of the ordered
  * statements, so an auditor who replays them gets the same lane.
  *
- * A network uses one of two kinds of lane, depending on its version of the rules:
+ * `laneKindOf` in `../ledger/job-record.ts` decides which kind of lane a job has:
  *
  * - `lane.ts`: a claim is shown only once enough seats have named it (rules 2 and later).
  * - `legacy/lane.ts`: seats reveal their claims after the commits have closed (rules 1).
@@ -86,6 +86,13 @@ export function drawnViews(
   if (!hasOneOrder) return waves.map((wave) => wave.skippedViews);
   mark('F13');
   return [waves[0]!.skippedViews];
+}
+
+/** Whether the lane was opened again for seats that had been drawn before. */
+export function isReopened(lane: {
+  readonly waves: readonly { readonly reopened: boolean }[];
+}): boolean {
+  return lane.waves.some((wave) => wave.reopened);
 }
 
 /** The current accept table of a lane; it gets stricter with each draw. */

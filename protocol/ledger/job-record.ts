@@ -16,7 +16,7 @@ import {
   uint,
 } from '../codec/schema.ts';
 import { adversaryWords, itemCount, type Job, tiers } from '../job/job.ts';
-import { paidFuelOf } from '../job/paid-fuel.ts';
+import { type PaidFuel, paidFuelOf } from '../job/paid-fuel.ts';
 import { laneClaimShape } from '../job/statement.ts';
 import {
   type CommonLaneRules,
@@ -25,7 +25,6 @@ import {
   logEntryCodec,
 } from '../lane/common.ts';
 import { acceptedClaim, type LaneRules, type LaneState } from '../lane/lane.ts';
-import type { LegacyLane } from '../lane/legacy/lane.ts';
 import { listRoot } from '../merkle/list.ts';
 import {
   digestBytes,
@@ -142,9 +141,15 @@ const recordShape = extended(
 /** A job as stored in the state. */
 export type JobRecord = ShapeOf<typeof recordShape>;
 
-/** Whether the seats of a job hide their claims until one is accepted, as they do from rules 2. */
-export function hidesClaims(record: JobRecord): boolean {
-  return featuresOfJob(record).hiddenLanes;
+/**
+ * How the seats of a lane agree on its result: they keep their claims `hidden` until one is accepted
+ * (`../lane/lane.ts`), or reveal them, as the `legacy` lanes of rules 1 do.
+ */
+export type LaneKind = 'hidden' | 'legacy';
+
+/** The one decision about a job's lanes. Each layer looks up the kind in a `Record<LaneKind, …>`. */
+export function laneKindOf(record: JobRecord): LaneKind {
+  return featuresOfJob(record).hiddenLanes ? 'hidden' : 'legacy';
 }
 
 /**
@@ -153,6 +158,14 @@ export function hidesClaims(record: JobRecord): boolean {
  */
 export function featuresOfJob(record: Pick<JobRecord, 'rules' | 'tier'>): RulesFeatures {
   return featuresOf(record.rules ?? (record.tier === undefined ? 1 : 2));
+}
+
+/** The terms that later rules added to a record, with the values that apply under earlier rules. */
+export function laterTermsOf(
+  record: Pick<JobRecord, 'spare' | keyof PaidFuel>,
+): PaidFuel & { readonly spare: number } {
+  const { spare = 0, fuelCombine = 0n, fuelFold = 0n, fuelProgram = 0n } = record;
+  return { spare, fuelCombine, fuelFold, fuelProgram };
 }
 
 /** The canonical encoding of a job record. */
@@ -196,12 +209,18 @@ export function commonLaneRules(
   };
 }
 
+/** What lanes of all kinds have for their record. */
+type ClosingLane = Pick<LaneState, 'closed' | 'log'> & {
+  readonly waves: readonly Omit<ClosedLane['waves'][number], 'seats'>[];
+  readonly slots: readonly { readonly wave: number }[];
+};
+
 export function closedParts({
   closed,
   waves,
   slots,
   log,
-}: LegacyLane | LaneState): Omit<ClosedLane, 'outcome' | 'claim'> {
+}: ClosingLane): Omit<ClosedLane, 'outcome' | 'claim'> {
   const seats = slots.map(({ wave }) => wave);
   return {
     closed,
@@ -226,13 +245,15 @@ export function rulesOfLane(
 ): LaneRules {
   mark('H26');
   const plan = record.plan!;
-  const { slowItemMs, items, spare = 0, fuelCombine, fuelFold = 0n, fuelProgram = 0n } = record;
+  const { slowItemMs, items } = record;
+  const { fixedOrder, paidCombines } = featuresOfJob(record);
+  const { spare, ...paid } = laterTermsOf(record);
   const itemsOfLane = Math.floor((items + plan.lanes - 1) / plan.lanes);
   return {
     ...commonLaneRules(record, plan, parameters, lane),
     job: id,
-    hasOneOrder: featuresOfJob(record).fixedOrder,
-    ...(fuelCombine === undefined ? {} : { paid: { fuelCombine, fuelFold, fuelProgram } }),
+    hasOneOrder: fixedOrder,
+    ...(paidCombines ? { paid } : {}),
     needsValue: record.tier === 'ledger',
     perLane: leastVotes(plan, withoutSpare(plan.perLane, spare)),
     commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,

@@ -299,9 +299,7 @@ export class StateCursor {
     return changed === undefined ? mapGet(this.#base, key) !== null : changed.value !== null;
   }
 
-  // The package has released these four methods. Its own code uses `laneEntry` and `legacyLaneEntry`.
-
-  /** A lane of rules 1. For all later rules, use `hidden`. */
+  /** A lane of rules 1; for later rules, use `hidden`. Kept for the library's users. */
   lane(id: Uint8Array, lane: number): LegacyLane | null {
     return this.#get(legacyLaneCodec, stateKeys.lane(id, lane));
   }
@@ -309,7 +307,7 @@ export class StateCursor {
     this.#put(legacyLaneCodec, stateKeys.lane(id, lane), state);
   }
 
-  /** A lane of rules 2 and later, which hides its claims until one is accepted. */
+  /** A lane of rules 2 and later. Kept for the library's users: the ledger itself uses `laneEntry`. */
   hidden(id: Uint8Array, lane: number): LaneState | null {
     return this.#get(laneCodec, stateKeys.lane(id, lane));
   }

@@ -5,8 +5,7 @@ import { builtInAddress } from '../crypto/built-in-addresses.ts';
 import { pricingOf } from './contract-calls.ts';
 import { seatsOf } from './epochs/epoch-change.ts';
 import { rulesOfLane } from './job-record.ts';
-import type { EndedJob } from './jobs/end.ts';
-import { endedLanes } from './jobs/end.ts';
+import { type EndedJob, endedLanes } from './jobs/end.ts';
 import { paidSlots } from './jobs/jobs.ts';
 import type { TaskLedger } from './tasks/store.ts';
 

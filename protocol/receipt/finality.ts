@@ -28,7 +28,7 @@ import {
   seatSetHash,
 } from '../ledger/genesis.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
-import { hidesClaims, type JobPlan, type JobRecord, recordCodec } from '../ledger/job-record.ts';
+import { featuresOfJob, type JobPlan, type JobRecord, recordCodec } from '../ledger/job-record.ts';
 import { stateKeys } from '../ledger/state.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
@@ -317,7 +317,7 @@ export function checkRecord(
  * @see spec/protocol/receipt.md V70
  */
 function recordHeader({ headers }: RecordEvidence, record: JobRecord, final: Header): Header {
-  if (!hidesClaims(record) || record.ended === final.height) return final;
+  if (!featuresOfJob(record).retiredRecords || record.ended === final.height) return final;
   mark('V70');
   const carried = headers.find(({ header }) => header.height === record.ended);
   return carried?.header ?? final;
@@ -359,7 +359,7 @@ export function checkHistory(
     const mismatch = foreign(header, network, sets);
     if (mismatch !== null) return wrong(`block ${height} ${mismatch}`);
     const claim = { root: final.historyRoot, size: final.height, index: height, proof };
-    const provesRecord = height === ended && hidesClaims(record);
+    const provesRecord = height === ended && featuresOfJob(record).retiredRecords;
     const isAncestor = traceHashes(
       provesRecord ? trace : undefined,
       { name: 'history', height, finalHeight: final.height, expected: claim.root },

@@ -4,22 +4,19 @@ import { mark } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../bytes.ts';
 import { lifeFits } from '../job/admit.ts';
 import type { Job, SignedJob } from '../job/job.ts';
-import type { SignedStatement, Statement, StatementKind } from '../job/statement.ts';
-import { sameClaim } from '../lane/common.ts';
+import type { SignedStatement, Statement } from '../job/statement.ts';
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { entryOf } from '../ledger/contract-calls.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
-import { hidesClaims } from '../ledger/job-record.ts';
-import { laneEntry } from '../ledger/jobs/lane-entry.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
-import { legacyLaneEntry } from '../ledger/legacy/jobs.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { hasTaskBacklog } from '../ledger/task-scheduler.ts';
 import { blockItemCountMax, blockJobCountMax } from '../params.ts';
 import { namesItsRules } from '../versions.ts';
-import type { Pool, PooledJob } from './mempool.ts';
+import { laneHandlerOf } from './lane-kinds.ts';
+import { type Pool, type PooledJob, rankOf } from './mempool.ts';
 import type { ReplicaState } from './state.ts';
 import { offeredTransactions } from './transaction-pool.ts';
 
@@ -78,89 +75,15 @@ function isPast(cursor: StateCursor, statement: Statement): boolean {
   if (record === null) return false;
   if (record.ended !== null) return true;
   if (!cursor.hasLane(statement.job, statement.lane)) return record.plan !== null;
-  return hidesClaims(record)
-    ? isPastInHiddenLane(cursor, statement)
-    : isPastInLegacyLane(cursor, statement);
-}
-
-function isPastInLegacyLane(cursor: StateCursor, statement: Statement): boolean {
-  const lane = legacyLaneEntry(cursor, statement.job, statement.lane).existing();
-  if (lane.outcome !== 'open') return true;
-  const wave = lane.waves[statement.wave];
-  if (wave === undefined) return false;
-  const slot = lane.slots.find((one) => one.wave === statement.wave && one.seat === statement.seat);
-  if (slot === undefined || !sameBytes(wave.drawId, statement.drawId)) return true;
-  switch (statement.kind) {
-    case 'commit':
-      return (
-        wave.commitClose !== null ||
-        slot.equivocated ||
-        slot.abstained !== null ||
-        (slot.commit !== null && sameBytes(slot.commit, statement.digest))
-      );
-    case 'abstain':
-      return slot.abstained !== null || slot.commit !== null;
-    case 'reveal':
-      return (
-        slot.claim !== null ||
-        slot.equivocated ||
-        (wave.commitClose !== null && slot.commit === null)
-      );
-    case 'open':
-      return slot.opened || slot.wave === 0 || wave.closed !== null;
-    default:
-      return true;
-  }
-}
-
-function isPastInHiddenLane(cursor: StateCursor, statement: Statement): boolean {
-  const lane = laneEntry(cursor, statement.job, statement.lane).existing();
-  if (lane.outcome !== 'open') return true;
-  const wave = lane.waves[statement.wave];
-  if (wave === undefined) return false;
-  const slot = lane.slots.find((one) => one.wave === statement.wave && one.seat === statement.seat);
-  if (slot === undefined || !sameBytes(wave.drawId, statement.drawId)) return true;
-  const { commit, equivocated, abstained, name } = slot;
-  const isLate = wave.commitClose !== null && commit === null;
-  switch (statement.kind) {
-    case 'commit':
-      return (
-        wave.commitClose !== null ||
-        equivocated ||
-        abstained !== null ||
-        (commit !== null && sameBytes(commit, statement.digest))
-      );
-    case 'abstain':
-      return abstained !== null || commit !== null;
-    case 'name':
-      return name !== null || equivocated || isLate;
-    case 'publish':
-      return (
-        equivocated ||
-        isLate ||
-        lane.published.some(({ claim }) => sameClaim(claim, statement.claim))
-      );
-    default:
-      return true;
-  }
+  return laneHandlerOf(record).isPast(cursor, statement);
 }
 
 /** A quick check of whether the next block on a chain might be able to include a statement. */
 function isPlaceable(cursor: StateCursor, signed: SignedStatement): boolean {
-  const { job, lane, wave } = signed.statement;
-  if (isOrdered(cursor, signed) || !cursor.hasLane(job, lane)) return false;
-  const isHidden = hidesClaims(cursor.job(job)!);
-  const { waves } = isHidden
-    ? laneEntry(cursor, job, lane).existing()
-    : legacyLaneEntry(cursor, job, lane).existing();
-  return waves[wave] !== undefined;
-}
-
-const ranks: Partial<Record<StatementKind, number>> = { name: 1, publish: 2 };
-
-/** Statements that depend on others in the same block have a higher rank and come after them. */
-export function rankOf({ statement }: SignedStatement): number {
-  return ranks[statement.kind] ?? 0;
+  const { statement } = signed;
+  const record = isOrdered(cursor, signed) ? null : cursor.job(statement.job);
+  const lane = record && laneHandlerOf(record).read(cursor, statement);
+  return lane?.waves[statement.wave] !== undefined;
 }
 
 /** The pending jobs, highest fee first; among equal fees, oldest first. */

@@ -4,14 +4,17 @@
  * A block costs each node about the same however few items it has. So a busy leader batches, while the
  * leader of a quiet network proposes at once.
  */
-import { mark } from '../assert.ts';
+
+import { mark, present } from '../assert.ts';
+import { unhex } from '../bytes.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { tableStore } from '../ledger/tables/store.ts';
-import { awaitsDraw, openJobs } from './block-content.ts';
-import { advancesLanes } from './pending-lanes.ts';
+import { awaitsDraw, isOrderable, openJobs } from './block-content.ts';
+import type { LaneMove } from './lane-handler.ts';
+import { laneHandlerOf } from './lane-kinds.ts';
 import type { ReplicaState } from './state.ts';
-import { eligible } from './transaction-pool.ts';
+import { eligible, hasOffer } from './transaction-pool.ts';
 
 /** A busy leader waits for this multiple of the processor time of a block, and for at least a minimum. */
 const paceFactor = 2;
@@ -66,4 +69,63 @@ function hasOnlyBlockedOrders({ pool }: ReplicaState, chain: ChainState): boolea
       if (count > waitingOrdersMax.count || bytes > waitingOrdersMax.bytes) return false;
     }
   return count > 0 && pool.jobs.size === 0;
+}
+
+/**
+ * Maximum lanes with statements to inspect individually. With more, a block is assumed to advance one.
+ */
+const inspectedCountMax = 64;
+
+/** Cache of the inspected lanes for each chain, valid while a lane's statement count is unchanged. */
+const inspected = new WeakMap<
+  ChainState,
+  Map<string, { readonly heard: number; readonly move: LaneMove }>
+>();
+
+/**
+ * Whether a block on a chain would make progress: order a job or a transaction, end a job, let a lane
+ * draw more seats, or close a lane's commits despite a silent seat. Statements that have no effect until
+ * others follow can wait.
+ */
+export function makesProgress(state: ReplicaState, chain: ChainState): boolean {
+  const { pool } = state;
+  for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
+  return hasOffer(pool.transactions, chain) || advancesLanes(state, chain);
+}
+
+/** Whether the statements in the pool alone would let a block make progress. */
+function advancesLanes(state: ReplicaState, chain: ChainState): boolean {
+  const { pool } = state;
+  if (pool.ofLane.size > inspectedCountMax) return true;
+  let known = inspected.get(chain);
+  if (known === undefined) inspected.set(chain, (known = new Map()));
+  const accepted = new Set<string>();
+  for (const [about, { size: heard }] of pool.ofLane) {
+    let seen = known.get(about);
+    if (seen?.heard !== heard) {
+      seen = { heard, move: moveOf(state, chain, about) };
+      known.set(about, seen);
+    }
+    if (seen.move === 'urgent') return true;
+    if (seen.move === 'accepts') accepted.add(about);
+  }
+  const cursor = new StateCursor(chain.map);
+  const jobs = new Set([...accepted].map((about) => about.split('/')[0]!));
+  return [...jobs].some((name) => {
+    const job = unhex(name)!;
+    const record = present(cursor.job(job), 'the record of a job with an open lane');
+    const { read } = laneHandlerOf(record);
+    for (let lane = 0; lane < record.plan!.lanes; lane++)
+      if (!accepted.has(`${name}/${lane}`) && read(cursor, { job, lane })?.outcome === 'open')
+        return false;
+    return true;
+  });
+}
+
+function moveOf(state: ReplicaState, chain: ChainState, about: string): LaneMove {
+  const { ofLane, statements } = state.pool;
+  const [id] = present(ofLane.get(about), 'a lane in the pool');
+  const { statement } = present(statements.get(id!), 'a statement of a lane in the pool').signed;
+  const record = new StateCursor(chain.map).job(statement.job);
+  return record === null ? 'none' : laneHandlerOf(record).move(state, chain, statement, record);
 }

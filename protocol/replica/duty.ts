@@ -4,15 +4,11 @@ import { saltInput } from '../algebra/execution-order.ts';
 import { mark } from '../assert.ts';
 import { hex, sameBytes } from '../bytes.ts';
 import { paysCombines } from '../job/paid-fuel.ts';
-import { statementKinds } from '../job/statement.ts';
-import { lastWave } from '../lane/lane.ts';
-import { currentWave } from '../lane/legacy/lane.ts';
+import { type Statement, statementKinds } from '../job/statement.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { machinePrice } from '../ledger/contract-calls.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
-import { featuresOfJob, hidesClaims, type JobRecord } from '../ledger/job-record.ts';
-import { laneEntry } from '../ledger/jobs/lane-entry.ts';
-import { legacyLaneEntry } from '../ledger/legacy/jobs.ts';
+import { featuresOfJob, type JobRecord } from '../ledger/job-record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
@@ -23,14 +19,13 @@ import {
   startExecution,
   startWaitingExecutions,
 } from './executions.ts';
-import { followLane } from './lane-statements.ts';
-import { followLegacyLane } from './legacy/lane-statements.ts';
+import type { OpenWave } from './lane-handler.ts';
+import { laneHandlerOf } from './lane-kinds.ts';
+import { signAndPublish } from './own-statements.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
 /** Minimum and maximum time to look for one blob, in milliseconds. */
 const fetchTimeoutMs = { min: 1_000, max: 120_000 };
-/** Late results still count in networks of version 2, so a seat keeps looking for longer there. */
-const hiddenTimeoutMs = 10_000;
 
 /** The key of a duty. Two draws of one lane have different keys, even if they are on different forks. */
 export function dutyKey(drawId: Uint8Array, job: Uint8Array, lane: number): string {
@@ -60,18 +55,7 @@ export function openDutyKeys(
   return keys;
 }
 
-/** The draw of one wave for an open lane, with the drawn seats that still have work to do. */
-type OpenDraw = {
-  readonly ref: LaneRef;
-  readonly record: JobRecord;
-  readonly wave: number;
-  readonly base: number;
-  readonly drawId: Uint8Array;
-  readonly fetchUntilMs: number;
-  readonly seats: readonly number[];
-  /** The draws of earlier waves whose results also count in this one. */
-  readonly earlier: readonly Uint8Array[];
-};
+type OpenDraw = OpenWave & { readonly ref: LaneRef; readonly record: JobRecord };
 
 function* openLanes(chain: ChainState): Generator<LaneRef> {
   const cursor = new StateCursor(chain.map);
@@ -86,33 +70,8 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
     const record = cursor.job(ref.job)!;
     // A block can end a job for which it drew more seats. The lane no longer exists in that case.
     if (record.ended !== null) continue;
-    if (!hidesClaims(record)) {
-      const lane = legacyLaneEntry(cursor, ref.job, ref.lane).existing();
-      if (lane.outcome !== 'open') continue;
-      const { base, drawId, closeMs, commitClose } = currentWave(lane);
-      const wave = lane.waves.length - 1;
-      // A seat that missed the commit window has nothing left to do in this wave.
-      const slots = lane.slots.filter(
-        (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
-      );
-      const seats = slots.map(({ seat }) => seat);
-      yield { ref, record, wave, base, drawId, fetchUntilMs: closeMs, seats, earlier: [] };
-      continue;
-    }
-    const lane = laneEntry(cursor, ref.job, ref.lane).existing();
-    if (lane.outcome !== 'open') continue;
-    const fetchUntilMs = Math.max(
-      lastWave(lane).dueMs + cursor.skippedMs(),
-      timeMs + hiddenTimeoutMs,
-    );
-    for (const [wave, { base, drawId, commitClose }] of lane.waves.entries()) {
-      const slots = lane.slots.filter(
-        (slot) => slot.wave === wave && (slot.commit !== null || commitClose === null),
-      );
-      const seats = slots.map(({ seat }) => seat);
-      const earlier = lane.waves.slice(0, wave).map((one) => one.drawId);
-      yield { ref, record, wave, base, drawId, fetchUntilMs, seats, earlier };
-    }
+    for (const wave of laneHandlerOf(record).openWaves(cursor, ref, timeMs))
+      yield { ref, record, ...wave };
   }
 }
 
@@ -181,8 +140,8 @@ export function startDuties(
     state.duties.set(key, { duty, drawnHeight, execution });
     // A commit from before a restart must be revealed in time.
     const hasCommitted = state.said.has(`commit/${key}`);
-    // Under rules 1, a late result does not count, so no duty can afford to wait.
-    if (wave === 0 || hasCommitted || !hidesClaims(record)) startExecution(state, execution);
+    const { countsLateResults } = laneHandlerOf(record);
+    if (wave === 0 || hasCommitted || !countsLateResults) startExecution(state, execution);
   }
   startWaitingExecutions(state);
 }
@@ -210,21 +169,17 @@ export function followDuties(state: ReplicaState, about: LaneRef | null = null):
 
 /** Sends the statements that are due for a duty. Returns whether the duty continues. */
 function followDuty(state: ReplicaState, held: DutyState, cursor: StateCursor): boolean {
-  const { job, lane: number, wave: at, drawId } = held.duty;
-  const record = cursor.job(job);
-  const isRunning = record?.plan != null && cursor.hasLane(job, number);
-  const isHidden = isRunning && hidesClaims(record);
-  const lane = isRunning && !isHidden ? legacyLaneEntry(cursor, job, number).get() : null;
-  const hidden = isHidden ? laneEntry(cursor, job, number).get() : null;
-  const open = lane ?? hidden;
+  const { duty } = held;
+  const record = cursor.job(duty.job);
+  const lane = record && laneHandlerOf(record).read(cursor, duty);
   // The lane closed, or our fork lost: the final chain is past the draw's height and lacks this draw.
-  const wave = open?.outcome === 'open' ? open.waves[at] : undefined;
-  if (wave === undefined || !sameBytes(wave.drawId, drawId)) {
+  const wave = lane?.outcome === 'open' ? lane.waves[duty.wave] : undefined;
+  if (record === null || wave === undefined || !sameBytes(wave.drawId, duty.drawId)) {
     mark('R47');
     return false;
   }
-  if (hidden !== null) return followLane(state, held, record!, hidden);
-  return followLegacyLane(state, held, record!, lane!, lane!.waves[at]!);
+  const say = (statement: Statement): void => signAndPublish(state, duty.key, statement);
+  return laneHandlerOf(record).follow(state, held, { cursor, record }, say);
 }
 
 function dropDuty(state: ReplicaState, { duty: { key }, execution }: DutyState): void {

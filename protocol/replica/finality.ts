@@ -8,7 +8,7 @@ import type { SignedJob } from '../job/job.ts';
 import { jobsIn, statementsIn, transactionsIn } from '../ledger/block.ts';
 import { type ChainState, inVersion } from '../ledger/chain.ts';
 import { isClosed } from '../ledger/epochs/epoch-change.ts';
-import { hidesClaims } from '../ledger/job-record.ts';
+import { featuresOfJob } from '../ledger/job-record.ts';
 import { type EndedJob, proveEnd } from '../ledger/jobs/end.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { type Charge, StateCursor } from '../ledger/state.ts';
@@ -141,7 +141,7 @@ function chargesOf({ items, chain }: TreeEntry): readonly (readonly [Hex, Charge
 /** The jobs that a block ended. A record that will leave the state is proved while it is still there. */
 function provedEnds({ ended, chain }: TreeEntry): readonly EndedJob[] {
   return ended.map((job) => {
-    if (!hidesClaims(job.record)) return job;
+    if (!featuresOfJob(job.record).retiredRecords) return job;
     mark('R78');
     return { ...job, end: proveEnd(chain!.map, job.id) };
   });

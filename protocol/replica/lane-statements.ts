@@ -1,10 +1,12 @@
 /** Our seat's statements in a hidden lane: commits, names and publishes its claim. */
+
 import { assert, mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
 import { claimName, claimProof, nameCommit, type Statement } from '../job/statement.ts';
 import type { LaneState } from '../lane/lane.ts';
-import { type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
-import { signAndPublish, subject } from './own-statements.ts';
+import { rulesOfLane } from '../ledger/job-record.ts';
+import { laneEntry } from '../ledger/jobs/lane-entry.ts';
+import { type FinalJob, subject } from './lane-handler.ts';
 import { withOne, withPendingStatements } from './pending-lanes.ts';
 import type { DutyState, ReplicaState } from './state.ts';
 
@@ -23,10 +25,11 @@ const unsigned = new Uint8Array(32);
 export function followLane(
   state: ReplicaState,
   held: DutyState,
-  record: JobRecord,
-  lane: LaneState,
+  { cursor, record }: FinalJob,
+  say: (statement: Statement) => void,
 ): boolean {
   const { duty } = held;
+  const lane = laneEntry(cursor, duty.job, duty.lane).existing();
   const { outcome } = held.execution;
   const slot = lane.slots.find(({ wave, seat }) => wave === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
@@ -38,8 +41,7 @@ export function followLane(
   if (isLate) return true;
   const about = subject(held);
   if (outcome.kind === 'local') {
-    if (slot.commit === null)
-      signAndPublish(state, duty.key, { kind: 'abstain', ...about, class: outcome.class });
+    if (slot.commit === null) say({ kind: 'abstain', ...about, class: outcome.class });
     return true;
   }
   const { claim, inlineValue: value } = outcome;
@@ -49,7 +51,7 @@ export function followLane(
   const digest = nameCommit(named);
   if (slot.commit === null) {
     mark('R74');
-    signAndPublish(state, duty.key, { kind: 'commit', ...about, digest });
+    say({ kind: 'commit', ...about, digest });
   } else if (!sameBytes(slot.commit, digest)) return true;
   const rules = rulesOfLane(duty.job, record, state.rules.ledger.genesis.parameters, duty.lane);
   const at = { height: state.final.header.height + 1, timeMs: state.now };
@@ -60,13 +62,13 @@ export function followLane(
     const given = ordered(heard, named);
     if (given === null && !hasGiven(heard, held)) return true;
     mark('R75');
-    signAndPublish(state, duty.key, named);
+    say(named);
     heard = given ?? heard;
   }
   const published = { kind: 'publish', ...about, claim, value } as const;
   if (ordered(heard, published) !== null) {
     mark('R76');
-    signAndPublish(state, duty.key, published);
+    say(published);
   }
   return true;
 }

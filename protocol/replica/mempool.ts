@@ -1,8 +1,9 @@
 /** The mempool: a bounded set of jobs, transactions and statements that no final block has ordered yet. */
+
 import { mark } from '../assert.ts';
 import { type Hex, hex } from '../bytes.ts';
 import { jobId, type SignedJob } from '../job/job.ts';
-import { messageHash, type SignedStatement } from '../job/statement.ts';
+import { messageHash, type SignedStatement, type StatementKind } from '../job/statement.ts';
 import { emptyTransactions, type TransactionPool } from './transaction-pool.ts';
 
 /** Pool limits: jobs in total, jobs per submitter, and statements per seat. */
@@ -147,4 +148,11 @@ export function rebroadcastInTurn<K>(
     mark('R71');
     return;
   }
+}
+
+const ranks: Partial<Record<StatementKind, number>> = { name: 1, publish: 2 };
+
+/** Statements that depend on others in the same block have a higher rank and come after them. */
+export function rankOf({ statement }: SignedStatement): number {
+  return ranks[statement.kind] ?? 0;
 }

@@ -11,16 +11,8 @@ import { StateCursor } from '../ledger/state.ts';
 import { isDueAgain, notePublished } from './back-off.ts';
 import { isOrdered } from './block-content.ts';
 import { insertStatement, rebroadcastInTurn } from './mempool.ts';
-import type { DutyState, ReplicaState } from './state.ts';
+import type { ReplicaState } from './state.ts';
 import { sendStatement } from './statement-routing.ts';
-
-/** The fields that all statements about a duty share. */
-export function subject({
-  duty,
-}: DutyState): Omit<Extract<Statement, { kind: 'commit' }>, 'kind' | 'digest'> {
-  const { seat, job, lane, wave, drawId } = duty;
-  return { seat, job, lane, wave, drawId };
-}
 
 /** Mutually exclusive statement kinds: a seat signs only one of the two for a draw. */
 const excluded: Partial<Record<StatementKind, StatementKind>> = {

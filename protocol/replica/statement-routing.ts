@@ -1,16 +1,17 @@
 /** Sends our statements to their lane and the next leaders, and decides when gossip has to take over. */
 
-import { mark } from '../assert.ts';
+import { mark, present } from '../assert.ts';
 import { hex, sameBytes } from '../bytes.ts';
 import { parentOf } from '../consensus/chain.ts';
 import { type SignedStatement, type Statement, signedStatementCodec } from '../job/statement.ts';
 import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
-import { hidesClaims, rulesOfLane } from '../ledger/job-record.ts';
+import { rulesOfLane } from '../ledger/job-record.ts';
 import { laneEntry } from '../ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { isOrdered } from './block-content.ts';
 import { fallbackMs, otherThanSelf } from './collectors.ts';
+import { laneHandlerOf } from './lane-kinds.ts';
 import { withPendingStatements } from './pending-lanes.ts';
 import { isCollectorSize, usesCollectors } from './presence.ts';
 import { recipientCountMax } from './routes.ts';
@@ -44,11 +45,9 @@ export function sendStatement(state: ReplicaState, signed: SignedStatement): boo
 /** The seats of a statement's lane, or null if it needs gossip, as after a failed wave. */
 function laneSeats({ final, rules }: ReplicaState, statement: Statement): readonly number[] | null {
   const cursor = new StateCursor(final.map);
-  const record = cursor.job(statement.job)!;
-  if (statement.kind === 'abstain' || !hidesClaims(record)) return null;
+  const record = present(cursor.job(statement.job), 'the record of a job with a duty');
   if (!sameBytes(record.plan!.seatSetHash, rules.ledger.seatSet)) return null;
-  const { waves, slots } = laneEntry(cursor, statement.job, statement.lane).existing();
-  return waves.length === 1 ? slots.map(({ seat }) => seat) : null;
+  return laneHandlerOf(record).routing?.seats(cursor, statement) ?? null;
 }
 
 /**
@@ -105,20 +104,11 @@ function sendToLaterLeaders(
   if (to.length > 0) state.effects.push({ kind: 'send', topic: 'statements', to, bytes });
 }
 
-/** When gossip must start to meet a statement's deadline; null if its phase has not begun. */
+/** A statement is due at once if the chain does not have its job. */
 function deadlineAt(state: ReplicaState, chain: ChainState, statement: Statement): number | null {
-  const wave = laneEntry(new StateCursor(chain.map), statement.job, statement.lane).get()?.waves[0];
-  if (wave === undefined || wave.closed !== null) return state.now;
-  const { dueMs, commitClose } = wave;
-  if (statement.kind !== 'commit' && commitClose === null) return null;
-  const { commitWindowMs, revealWindowMs } = state.rules.ledger.genesis.parameters;
-  const marginMs =
-    statement.kind === 'commit'
-      ? Math.floor(commitWindowMs / 2)
-      : revealWindowMs - Math.floor(revealWindowMs / 4);
-  // Relative to a block's arrival, because chain time and our clock may differ.
-  const finalMs = new StateCursor(state.final.map).runningMs(state.final.header.timeMs);
-  return state.finalArrivedMs + dueMs - marginMs - finalMs;
+  const record = new StateCursor(chain.map).job(statement.job);
+  const routing = record && laneHandlerOf(record).routing;
+  return routing === null ? state.now : routing.deadlineAt(state, chain, statement);
 }
 
 /** A leader may hold statements until they make progress (R77), so a short wait alone proves no loss. */
@@ -151,8 +141,7 @@ export function withoutEarlyClaims(
   const { parameters } = state.rules.ledger.genesis;
   const cursor = new StateCursor(parent.map);
   const awaitsName = ({ job, lane }: Statement): boolean => {
-    const record = cursor.job(job)!;
-    if (!hidesClaims(record)) return false;
+    const record = present(cursor.job(job), 'the record of a job with an open lane');
     const rules = rulesOfLane(job, record, parameters, lane);
     const at = { height: parent.header.height + 1, timeMs };
     const { waves, slots } = withPendingStatements(

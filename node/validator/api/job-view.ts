@@ -6,12 +6,8 @@ import { laneItemCount } from '../../../protocol/job/split.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { formatRatio, one, type Ratio } from '../../../protocol/ratio.ts';
-import {
-  describeJob,
-  type LanePhase,
-  type LeadingClaim,
-  type ProvisionalJob,
-} from '../../../protocol/replica/job-progress.ts';
+import { describeJob, type ProvisionalJob } from '../../../protocol/replica/job-progress.ts';
+import type { LanePhase, LeadingClaim } from '../../../protocol/replica/lane-handler.ts';
 import type { JobView } from '../../api-schema/schemas.ts';
 import { plainText, seatsText } from '../../base/text.ts';
 import type { JobLabel } from '../runtime/job-label.ts';

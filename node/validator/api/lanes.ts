@@ -1,13 +1,7 @@
 /** The routes that show how a job or a transition was divided among validators. */
 
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import { acceptedClaim } from '../../../protocol/lane/lane.ts';
-import { legacySlotVerdict } from '../../../protocol/lane/legacy/lane.ts';
-import { slotVerdicts } from '../../../protocol/lane/votes.ts';
 import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
-import { hidesClaims, type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
-import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
-import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { tableTaskOf } from '../../../protocol/ledger/tasks/store.ts';
@@ -15,12 +9,13 @@ import { type DrawnStatus, type JobLanesView, stepOfTask } from '../../api-schem
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cborType } from '../../api-schema/schemas.ts';
 import { cidView } from '../../api-schema/table-views.ts';
+import { observeRunningLanes } from '../runtime/stats/lane-kinds.ts';
+import type { ObservedLane } from '../runtime/stats/observed-lane.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { unknownJob } from './job-view.ts';
 import { requireReceiptState } from './results.ts';
-import { missedDeadline } from './round-progress.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
 
 /** Maximum number of proofs in progress. Each reads the blocks of its job. */
@@ -36,8 +31,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
       const record = cursor.job(id) ?? (await node.endedRecord(id));
       if (record === null) throw unknownJob(node, params.id);
       const indexed = await node.tableJob(id);
-      const laneCount = record.state === 'running' ? record.plan!.lanes : 0;
-      const job = { cursor, id, record, parameters: node.rules.genesis.parameters };
+      const { parameters } = node.rules.genesis;
       return json({
         state: record.state,
         parts: record.subtasks,
@@ -46,9 +40,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
           version: indexed.version,
           step: stepOfTask(tableTaskOf(indexed.proved.task)!),
         },
-        lanes: Array.from({ length: laneCount }, (_, lane) =>
-          hidesClaims(record) ? laneView(job, lane) : legacyLaneView(job, lane),
-        ),
+        lanes: observeRunningLanes(cursor, id, record).map((lane) => laneView(lane, parameters)),
       });
     }),
     route(routes.jobLaneProof, ({ params }) =>
@@ -74,42 +66,21 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
   ];
 }
 
-type JobInState = {
-  readonly cursor: StateCursor;
-  readonly id: Uint8Array;
-  readonly record: JobRecord;
-  readonly parameters: NetworkParameters;
-};
-type ReportedLane = JobLanesView['lanes'][number];
-
-function laneView({ cursor, id, record, parameters }: JobInState, number: number): ReportedLane {
-  const lane = laneEntry(cursor, id, number).existing();
-  const verdicts = slotVerdicts(lane, rulesOfLane(id, record, parameters, number));
-  const result = acceptedClaim(lane)?.valueCid ?? null;
+function laneView(
+  lane: ObservedLane,
+  parameters: NetworkParameters,
+): JobLanesView['lanes'][number] {
+  const verdicts = lane.verdicts(parameters);
+  const result = lane.acceptedClaim?.valueCid ?? null;
   return {
     result: result && cidView(result),
-    drawn: lane.slots.map((slot, at) => {
+    drawn: lane.state.slots.map((slot, at) => {
       const verdict = verdicts[at]!;
       const isDecided =
-        lane.accepted !== null || (verdict === 'silent' && missedDeadline(lane, slot));
+        lane.acceptedClaim !== null || (verdict === 'silent' && lane.isOverdue(slot));
       return {
         validator: slot.seat,
         status: isDecided ? verdict : openStatus(verdict, slot.commit),
-      };
-    }),
-  };
-}
-
-function legacyLaneView({ cursor, id }: JobInState, number: number): ReportedLane {
-  const { slots, claims, accepted } = legacyLaneEntry(cursor, id, number).existing();
-  const result = accepted === null ? null : claims[accepted]!.valueCid;
-  return {
-    result: result && cidView(result),
-    drawn: slots.map((slot) => {
-      const verdict = legacySlotVerdict(slot, accepted);
-      return {
-        validator: slot.seat,
-        status: accepted === null ? openStatus(verdict, slot.commit) : verdict,
       };
     }),
   };

@@ -1,11 +1,11 @@
 /** Runs a seat's lanes on its fleet, and identifies the worker responsible for a rejected result. */
+
 import { laneLeafCodec } from '../../../protocol/algebra/result.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { itemCount } from '../../../protocol/job/job.ts';
 import { laneSubtasks } from '../../../protocol/job/split.ts';
 import type { LaneClaim } from '../../../protocol/job/statement.ts';
 import { sameClaim } from '../../../protocol/lane/common.ts';
-import { acceptedClaim } from '../../../protocol/lane/lane.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
 import { listBlobBytesMax, readListStretches } from '../../../protocol/merkle/blob.ts';
 import { listCid } from '../../../protocol/merkle/cid.ts';
@@ -15,6 +15,7 @@ import type { Executor, SubtaskOutcome } from '../../base/interfaces.ts';
 import type { Fleet, Testimony } from '../fleet/fleet.ts';
 import { runLane } from './lanes/execute.ts';
 import { type FleetLanes, fetch, laneParts, type Parts, tell } from './resources.ts';
+import { observeEndedLanes } from './stats/lane-kinds.ts';
 
 /** Lanes whose workers are remembered until their job ends. */
 const laneCountMax = 256;
@@ -41,7 +42,7 @@ export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
     for (const [key, lane] of lanes) {
       if (hex(lane.duty.job) !== hex(ended.id)) continue;
       lanes.delete(key);
-      const accepted = acceptedOf(ended, lane.duty.lane);
+      const accepted = observeEndedLanes(ended)[lane.duty.lane]?.acceptedClaim ?? null;
       if (lane.claim === null || accepted === null || sameClaim(lane.claim, accepted)) continue;
       inquiries = inquiries
         .then(() => inquire(parts, fleet, lane, accepted, stopping.signal))
@@ -84,12 +85,6 @@ export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
 
 function subtaskName({ job }: Duty, subtask: number): string {
   return `subtask ${subtask} of job ${hex(job).slice(0, 12)}`;
-}
-
-function acceptedOf({ lanes, hidden }: EndedJob, lane: number): LaneClaim | null {
-  if (hidden[lane] !== undefined) return acceptedClaim(hidden[lane]);
-  const accepted = lanes[lane]?.accepted ?? null;
-  return accepted === null ? null : lanes[lane]!.claims[accepted]!;
 }
 
 /** Reruns one subtask of each suspected worker on the seat itself. */

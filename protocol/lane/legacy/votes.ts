@@ -1,15 +1,8 @@
 /** Finds the acceptable claims of a lane by counting votes in the public order of its seats. */
 
 import { mark } from '../../assert.ts';
-import { type CommonLaneRules, laneTable } from '../common.ts';
+import { type CommonLaneRules, isReopened, laneTable } from '../common.ts';
 import { type LegacyLane, type LegacySlot, slotVotes } from './lane.ts';
-
-/** Whether the lane was opened again for seats that had been drawn before. */
-export function isReopened(lane: {
-  readonly waves: readonly { readonly reopened: boolean }[];
-}): boolean {
-  return lane.waves.some((wave) => wave.reopened);
-}
 
 /**
  * The claims that are acceptable now: for some prefix of the public order, `votes >= needed(d)`, where

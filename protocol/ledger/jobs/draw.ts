@@ -6,7 +6,7 @@ import { drawId, drawSeats } from '../../sampling/draw.ts';
 import { adversarialSeats, planFor, skippedViews, votesNeeded } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
-import { featuresOfJob, type JobPlan, type JobRecord } from '../job-record.ts';
+import { featuresOfJob, type JobPlan, type JobRecord, laterTermsOf } from '../job-record.ts';
 
 /** Computes from a job's record how many seats check the job, and how they are drawn. */
 export function planOf(
@@ -14,19 +14,17 @@ export function planOf(
   seats: number,
   skipped: number,
 ): Pick<JobPlan, 'adversarial' | 'perLane' | 'lanesMax' | 'lanes'> {
-  const { adversary, lossExponent, subtasks, tier, spare = 0 } = record;
+  const { adversary, lossExponent, subtasks, tier } = record;
+  const { tiers, weights } = featuresOfJob(record);
+  const { spare } = laterTermsOf(record);
   const question = { seats, lossExponent, skippedViews: skipped };
-  // Without checks, one seat per lane is enough, and any of those seats can lie.
   const assumed = assumedAdversary(adversary);
-  const adversarial =
-    tier === undefined
-      ? adversarialSeats(seats, assumed)
-      : tier === 'none'
-        ? 0
-        : votesNeeded(seats, assumed) - 1;
+  // Without checks, one seat per lane is enough, and any of those seats can lie.
+  const adversarialInTier = (): number => (tier === 'none' ? 0 : votesNeeded(seats, assumed) - 1);
+  const adversarial = tiers ? adversarialInTier() : adversarialSeats(seats, assumed);
   const plan = planFor({ ...question, adversarial, spare });
   const { perLane, lanesMax } = plan;
-  const most = featuresOfJob(record).weights ? jobLaneCountMax : seats;
+  const most = weights ? jobLaneCountMax : seats;
   return { adversarial, perLane, lanesMax, lanes: Math.min(subtasks, lanesMax, most) };
 }
 

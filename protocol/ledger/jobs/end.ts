@@ -23,7 +23,7 @@ export type EndedJob = {
   readonly lanes: readonly LegacyLane[];
   readonly hidden: readonly LaneState[];
   readonly payments: Settlement['payments'];
-  /** Set in version 2 networks, once the block is final. */
+  /** Set once the block is final, if the record will leave the state. */
   readonly end?: ProvedEnd;
 };
 
@@ -48,7 +48,7 @@ export function proveEnd(map: StateMap, id: Uint8Array): ProvedEnd {
 
 /** How a lane ended, or that it is still open. */
 export type LaneEnd = {
-  readonly outcome: LegacyLane['outcome'];
+  readonly outcome: LaneState['outcome'];
   /** Whether its accepted claim has a value. */
   readonly hasValue: boolean;
   /** Why most of its seats abstained. */

@@ -6,7 +6,7 @@
  */
 
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
-import { assert, mark } from '../../assert.ts';
+import { assert, mark, present } from '../../assert.ts';
 import { byteText, hex } from '../../bytes.ts';
 import { claimFuel, type WaveDraw } from '../../lane/common.ts';
 import {
@@ -126,7 +126,8 @@ type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
 /** The order of a lane's first wave. @see spec/protocol/lanes.md F12 */
 function firstOrder(record: JobRecord, lane: number, { network }: LedgerRules): WaveOrder {
   const { seats, perLane, offset, lanesMax } = record.plan!;
-  const draw = { network, height: record.includedHeight, wave: 0, beacon: record.beacon!, seats };
+  const beacon = present(record.beacon, 'the beacon of a job with a fixed order');
+  const draw = { network, height: record.includedHeight, wave: 0, beacon, seats };
   const name = `${hex(network)}/${draw.height}/${hex(draw.beacon)}/${seats}`;
   const order = permutations.get(name) ?? drawSeats(draw);
   permutations.set(name, order);

@@ -8,8 +8,7 @@ import { jobFaultCode, survives } from '../item-fault.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { backlogLimit, behind, catchUp, jobWeight, laneWeight, lookWeight } from '../weight.ts';
 import { duePage, tickMs } from './agenda.ts';
-import type { EndedJob } from './end.ts';
-import { endedLaneFields } from './end.ts';
+import { type EndedJob, endedLaneFields } from './end.ts';
 import { drawJobs, endJobs, type JobPace, retire } from './jobs.ts';
 import { laneEntry } from './lane-entry.ts';
 

@@ -2,14 +2,8 @@
 
 import { mark } from '../../assert.ts';
 import type { Job } from '../../job/job.ts';
-import { type CommonLaneRules, drawnViews } from '../../lane/common.ts';
-import { isReopened } from '../../lane/legacy/votes.ts';
-import {
-  commonLaneRules,
-  featuresOfJob,
-  hidesClaims,
-  rulesOfLane,
-} from '../../ledger/job-record.ts';
+import { type CommonLaneRules, drawnViews, isReopened } from '../../lane/common.ts';
+import { featuresOfJob } from '../../ledger/job-record.ts';
 import { faultyMax } from '../../params.ts';
 import { compare, formatRatio, larger, one, type Ratio, ratio, zero } from '../../ratio.ts';
 import { jointBound, laneBound } from '../../sampling/accept-table.ts';
@@ -19,6 +13,7 @@ import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
 import { type Policy, policyAdversarial, policyLoss } from '../trust/trust.ts';
 import { type CheckOutcome, cannotTell, holds } from '../verdict.ts';
 import type { AuditedLane } from './lane.ts';
+import { laneAuditorOf } from './lane-kinds.ts';
 
 /** The assurance of a result. All probabilities are exact. */
 export type Assurance = {
@@ -75,17 +70,16 @@ export function assuranceOf(
   const { seats, adversarial, perLane, lanesMax } = plan;
   const faulty = faultyMax(seats);
   const { fixedOrder } = featuresOfJob(record);
+  const auditor = laneAuditorOf(record);
   const isTimed = ({ waves }: AuditedLane): boolean =>
-    hidesClaims(record) && !fixedOrder && waves.length > 1;
+    auditor.hasTimedWaves && !fixedOrder && waves.length > 1;
   const isRedrawn = lanes.some((lane) => isTimed(lane) && voters(lane).length <= adversarial);
   const worst = (bad: number): Ratio =>
     lanes.reduce((most, state, lane) => {
       // With this many voters, at least one is honest.
       if (fixedOrder && voters(state).length > bad) return most;
       if (isTimed(state)) return larger(most, firstWaveBound(state, plan, bad));
-      const rules = hidesClaims(record)
-        ? rulesOfLane(id, record, genesis.parameters, lane)
-        : commonLaneRules(record, plan, genesis.parameters, lane);
+      const rules = auditor.rules({ id, record, parameters: genesis.parameters, lane });
       return larger(most, acceptedBound(state, rules, bad));
     }, zero);
   const bound = worst(adversarial);

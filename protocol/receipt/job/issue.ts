@@ -24,6 +24,7 @@ import type { Handover } from '../handover.ts';
 import { type History, historyProofs, itemPath, type PathStep } from '../inclusion.ts';
 import { finalVotes } from '../votes.ts';
 import { neededHeights } from './heights.ts';
+import { logEntries } from './lane-auditor.ts';
 import type { LaneProof } from './lane-proof.ts';
 import { omitsProgram } from './named-program.ts';
 import {
@@ -34,7 +35,6 @@ import {
   receiptMagic,
   valueBytes,
 } from './receipt.ts';
-import { logEntries } from './replay.ts';
 
 /** The data that a node gathers from its store. A function returns null if the store lacks the data. */
 export type ReceiptPieces = {
@@ -122,7 +122,7 @@ function provedJob(pieces: ChainPieces): ProvedJob {
     'the certificate is of Final votes for the final header',
   );
   const key = stateKeys.job(pieces.jobId);
-  const own = featuresOf(genesis.version).hiddenLanes
+  const own = featuresOf(genesis.version).retiredRecords
     ? (pieces.ended ?? missing('the record of the job'))
     : null;
   const { bytes: record, value: job } = endedJob(own?.record ?? mapGet(map, key), final.height);

@@ -23,7 +23,8 @@ import {
 import { handoverCountMax, handoverShape } from '../handover.ts';
 import type { Trust } from '../trust/trust.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
-import { checkLaneLog, permutations, type ReplayedLane } from './lane.ts';
+import { checkLaneLog, permutations } from './lane.ts';
+import type { ReplayedLane } from './lane-auditor.ts';
 import {
   type LoggedStatement,
   laneLogShape,

@@ -7,19 +7,8 @@ import type { Job } from '../../job/job.ts';
 import { laneSubtasks, subtaskItems } from '../../job/split.ts';
 import { type LaneClaim, statementMessage } from '../../job/statement.ts';
 import type { WaveDraw } from '../../lane/common.ts';
-import { type LegacySlotVerdict, legacySlotVerdict } from '../../lane/legacy/lane.ts';
-import { type SlotVerdict, slotVerdicts } from '../../lane/votes.ts';
 import { headerHash } from '../../ledger/header.ts';
-import {
-  type ClosedLane,
-  closeLane,
-  commonLaneRules,
-  featuresOfJob,
-  hidesClaims,
-  recordCodec,
-  rulesOfLane,
-} from '../../ledger/job-record.ts';
-import { closeLegacyLane } from '../../ledger/legacy/jobs.ts';
+import { featuresOfJob, recordCodec } from '../../ledger/job-record.ts';
 import { blobCid } from '../../merkle/blob.ts';
 import { listRoot } from '../../merkle/list.ts';
 import { cutLane, drawId, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
@@ -27,8 +16,9 @@ import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
 import { type ProofTrace, traceHashes } from '../trace.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
+import { logEntries, type ReplayedLane, type SeatVerdict } from './lane-auditor.ts';
+import { laneAuditorOf } from './lane-kinds.ts';
 import type { LoggedStatement, ReceiptLane } from './receipt.ts';
-import { logEntries, replayLane, replayLegacyLane } from './replay.ts';
 
 /** What the checks of a lane need. */
 export type LaneAuditInput = {
@@ -57,21 +47,6 @@ export function permutations(
     return order;
   };
 }
-
-/** What a drawn seat did in a wave. */
-export type SeatVerdict = LegacySlotVerdict | SlotVerdict;
-
-/** A replayed lane, in a form that is independent of the network's version. */
-export type ReplayedLane = {
-  readonly closed: ClosedLane;
-  readonly waves: readonly { readonly skippedViews: number; readonly reopened: boolean }[];
-  /** In the public order of the draws. */
-  readonly seats: readonly {
-    readonly seat: number;
-    readonly wave: number;
-    readonly verdict: SeatVerdict;
-  }[];
-};
 
 /** A lane whose result was checked. */
 export type AuditedLane = ReplayedLane & {
@@ -116,9 +91,11 @@ export function checkLaneLog(
     );
   const statementFault = unsigned(lane, carried.log, question);
   if (statementFault !== null) return wrong('V31', 'AUDIT_STATEMENT', statementFault);
-  const state = hidesClaims(record)
-    ? replayed(lane, carried, question)
-    : replayedLegacy(lane, carried, question);
+  const { network, proved, headerAt } = question;
+  const auditor = laneAuditorOf(record);
+  const audited = { id: proved.id, record, parameters: network.genesis.parameters, lane };
+  const drawOf = drawsOf(lane, question);
+  const state = auditor.replay(audited, { closed, log: carried.log, drawOf, headerAt });
   if (typeof state === 'string')
     return wrong('V32', 'AUDIT_REPLAY', `the lane's message log violates the protocol: ${state}`);
   const encode = (end: typeof closed): Uint8Array =>
@@ -191,9 +168,7 @@ function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => Wave
   const { network, proved, headerAt, orderOf } = question;
   const { record, plan } = proved;
   const { waves } = record.lanes[lane]!;
-  // Views that timed out since this height may have been skipped to force a redraw.
-  const sinceOf = (wave: number): number =>
-    hidesClaims(record) ? waves[wave - 1]!.base + 1 : waves[wave - 1]!.commitClose!;
+  const { redrawSince } = laneAuditorOf(record);
   return (wave) => {
     const base = wave === 0 ? record.includedHeight : waves[wave]!.base;
     const next = headerAt(base + 1);
@@ -209,57 +184,10 @@ function drawsOf(lane: number, question: LaneAuditInput): (wave: number) => Wave
       };
     if (featuresOfJob(record).fixedOrder)
       return { ...named, skippedViews: 0, order: laneOrder(first, plan.perLane, cut) };
-    const points = { next, parent: headerAt(base - 1), commitClose: headerAt(sinceOf(wave)) };
+    const commitClose = headerAt(redrawSince(waves[wave - 1]!));
+    const points = { next, parent: headerAt(base - 1), commitClose };
     return { ...named, skippedViews: skippedWaveViews(points), order: orderOf(base, wave) };
   };
-}
-
-function replayedLegacy(
-  lane: number,
-  { log }: Pick<ReceiptLane, 'log'>,
-  question: LaneAuditInput,
-): ReplayedLane | string {
-  const { network, proved, headerAt } = question;
-  const { record, plan } = proved;
-  const closed = record.lanes[lane]!;
-  const later = closed.waves.slice(1);
-  const state = replayLegacyLane({
-    rules: commonLaneRules(record, plan, network.genesis.parameters, lane),
-    closed,
-    log,
-    drawOf: drawsOf(lane, question),
-    beaconAt: (height) =>
-      later.some(({ commitClose }) => commitClose !== null && commitClose + 1 === height)
-        ? headerAt(height).beacon
-        : null,
-    timeMsAt: (height) =>
-      later.some(({ base }) => base === height) ? headerAt(height).timeMs : null,
-  });
-  if (typeof state === 'string') return state;
-  const seats = state.slots.map((slot) => ({
-    seat: slot.seat,
-    wave: slot.wave,
-    verdict: legacySlotVerdict(slot, state.accepted),
-  }));
-  return { closed: closeLegacyLane(state), waves: state.waves, seats };
-}
-
-/** @see spec/protocol/receipt.md V71 */
-function replayed(
-  lane: number,
-  { log }: Pick<ReceiptLane, 'log'>,
-  question: LaneAuditInput,
-): ReplayedLane | string {
-  mark('V71');
-  const { network, proved } = question;
-  const { record, id } = proved;
-  const rules = rulesOfLane(id, record, network.genesis.parameters, lane);
-  const closed = record.lanes[lane]!;
-  const state = replayLane({ rules, closed, log, drawOf: drawsOf(lane, question) });
-  if (typeof state === 'string') return state;
-  const verdicts = slotVerdicts(state, rules);
-  const seats = state.slots.map(({ seat, wave }, at) => ({ seat, wave, verdict: verdicts[at]! }));
-  return { closed: closeLane(state), waves: state.waves, seats };
 }
 
 /** Why leaves are not a valid result of this lane; null if they are. */

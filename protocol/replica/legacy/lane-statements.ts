@@ -1,38 +1,37 @@
 /**
  * Our seat's statements in a lane of rules 1: commits, reveals and opens its claim.
  *
- * Only networks of rules 1 run this file. `../duty.ts` calls it for each of our duties whenever the
- * chain advances, and the lane's phase decides what is sent:
+ * Whenever the chain advances, the lane's phase decides what is sent:
  *
  * 1. *commit*: a salted hash of our claim, as soon as the lane has been executed.
  * 2. *reveal*: the claim itself, once a final block has closed the commits.
  * 3. *open*: in a later wave, the items that the beacon picked from our work.
  *
- * A seat that cannot execute the lane abstains instead. The lane's own rules are in
- * `../../lane/legacy/`, and the statements of later rules are in `../lane-statements.ts`.
+ * A seat that cannot execute the lane abstains instead.
  */
 
 import { openItem } from '../../algebra/legacy/transcript.ts';
 import { assert, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { commitDigest, type Reveal, type Statement } from '../../job/statement.ts';
-import type { LegacyLane, LegacySlot, LegacyWave } from '../../lane/legacy/lane.ts';
+import type { LegacySlot, LegacyWave } from '../../lane/legacy/lane.ts';
 import { pickedItems } from '../../lane/legacy/order.ts';
 import type { JobRecord } from '../../ledger/job-record.ts';
-import { rulesOfLegacyLane } from '../../ledger/legacy/jobs.ts';
+import { legacyLaneEntry, rulesOfLegacyLane } from '../../ledger/legacy/jobs.ts';
 import type { LaneOutcome } from '../input.ts';
-import { signAndPublish, subject } from '../own-statements.ts';
+import { type FinalJob, subject } from '../lane-handler.ts';
 import type { DutyState, ReplicaState } from '../state.ts';
 
 /** Sends the statements that are due for a lane. Returns whether the duty continues. */
 export function followLegacyLane(
   state: ReplicaState,
   held: DutyState,
-  record: JobRecord,
-  lane: LegacyLane,
-  wave: LegacyWave,
+  { cursor, record }: FinalJob,
+  say: (statement: Statement) => void,
 ): boolean {
   const { duty } = held;
+  const lane = legacyLaneEntry(cursor, duty.job, duty.lane).existing();
+  const wave = lane.waves[duty.wave]!;
   const { outcome } = held.execution;
   const slot = lane.slots.find(({ wave: w, seat }) => w === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
@@ -51,25 +50,25 @@ export function followLegacyLane(
   if (outcome.kind === 'local') {
     if (slot.commit !== null) return true;
     mark('R49');
-    signAndPublish(state, duty.key, { kind: 'abstain', ...subject(held), class: outcome.class });
+    say({ kind: 'abstain', ...subject(held), class: outcome.class });
     return true;
   }
   const opened = opening(held, outcome);
   const digest = commitDigest(opened);
   if (slot.commit === null) {
     mark('R50');
-    signAndPublish(state, duty.key, { kind: 'commit', ...subject(held), digest });
+    say({ kind: 'commit', ...subject(held), digest });
     return true;
   }
   if (wave.commitClose === null || !sameBytes(slot.commit, digest)) return true;
   if (slot.claim === null) {
     mark('R51');
-    signAndPublish(state, duty.key, { kind: 'reveal', ...opened, value: outcome.inlineValue });
+    say({ kind: 'reveal', ...opened, value: outcome.inlineValue });
     return true;
   }
   if (duty.wave > 0 && !slot.opened && wave.openingBeacon !== null && wave.closed === null) {
     mark('R52');
-    signAndPublish(state, duty.key, openStatement(state, held, outcome, record, wave, slot));
+    say(openStatement(state, held, outcome, record, wave, slot));
   }
   return true;
 }

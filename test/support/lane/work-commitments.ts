@@ -5,8 +5,11 @@ import {
   laneTranscriptStretches,
 } from '../../../protocol/algebra/legacy/transcript.ts';
 import { type SubtaskWork, subtaskWorkStretches } from '../../../protocol/algebra/legacy/work.ts';
-import type { ItemResult } from '../../../protocol/algebra/result.ts';
-import { itemOutcomes, type PackedTrace } from '../../../protocol/algebra/result.ts';
+import {
+  type ItemResult,
+  itemOutcomes,
+  type PackedTrace,
+} from '../../../protocol/algebra/result.ts';
 import { assert } from '../../../protocol/assert.ts';
 import { concatBytes } from '../../../protocol/bytes.ts';
 import { digestBytes } from '../../../protocol/params.ts';

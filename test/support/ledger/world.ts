@@ -44,7 +44,7 @@ import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import { isClosed, rulesOnParent, seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import type { LedgerEvent } from '../../../protocol/ledger/events.ts';
 import { devParameters, type Genesis, type Seat } from '../../../protocol/ledger/genesis.ts';
-import { hidesClaims, type JobRecord } from '../../../protocol/ledger/job-record.ts';
+import { featuresOfJob, type JobRecord, laneKindOf } from '../../../protocol/ledger/job-record.ts';
 import { type EndedJob, proveEnd } from '../../../protocol/ledger/jobs/end.ts';
 import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { legacyLaneEntry, rulesOfLegacyLane } from '../../../protocol/ledger/legacy/jobs.ts';
@@ -255,7 +255,7 @@ export class LedgerWorld {
       const record = cursor.job(id)!;
       const lanes = record.plan?.lanes ?? 0;
       return Array.from({ length: lanes }, (_, lane) => lane).flatMap((lane) => {
-        if (hidesClaims(record)) return this.#dueHidden(id, record, lane);
+        if (laneKindOf(record) === 'hidden') return this.#dueHidden(id, record, lane);
         const state = legacyLaneEntry(cursor, id, lane).existing();
         if (state.outcome !== 'open') return [];
         return state.slots.flatMap((slot) => {
@@ -476,7 +476,7 @@ export class LedgerWorld {
       certificate: this.certificate(finalHeight),
       map: final.map,
       handovers: this.handovers(finalHeight),
-      ...(record === null || !hidesClaims(record) || record.ended === null
+      ...(record === null || !featuresOfJob(record).retiredRecords || record.ended === null
         ? {}
         : { ended: proveEnd(this.chains[record.ended]!.map, id) }),
       history: {

@@ -195,7 +195,7 @@ export async function primesItems(executor: Executor, path: string, to: number):
 
 /** Signs a job that counts primes, with its program stored at the node that will submit it. */
 export async function primesJob(
-  { executor }: Machines,
+  { executor }: Pick<Machines, 'executor'>,
   node: AnwansiNode,
   to = 200_000,
   tier: Job['tier'] = 'exact',

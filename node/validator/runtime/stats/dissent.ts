@@ -4,17 +4,14 @@
  * The counts are kept in memory. Changed counts are written in the same batch as their final block, so a
  * crash cannot cause a job to be counted twice or skipped. The protocol never reads them.
  */
+
 import { concatBytes, hex, sameBytes, textOf, utf8 } from '../../../../protocol/bytes.ts';
 import { codec } from '../../../../protocol/codec/codec.ts';
 import { struct, uint } from '../../../../protocol/codec/schema.ts';
-import { acceptedClaim } from '../../../../protocol/lane/lane.ts';
-import { legacySlotVerdict } from '../../../../protocol/lane/legacy/lane.ts';
-import { slotVerdicts } from '../../../../protocol/lane/votes.ts';
 import { jobsIn } from '../../../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import type { NetworkParameters, Seat } from '../../../../protocol/ledger/genesis.ts';
 import { jobFaultCode } from '../../../../protocol/ledger/item-fault.ts';
-import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { type Cid, formatCid } from '../../../../protocol/merkle/cid.ts';
@@ -25,6 +22,7 @@ import type { Store, StoreChange } from '../../../base/interfaces.ts';
 import { readSignedJob } from '../../storage/chain/jobs.ts';
 import { pages } from '../../storage/chain/records.ts';
 import type { FinalStretch } from './duty-history.ts';
+import { observeEndedLanes } from './lane-kinds.ts';
 
 /** Maximum number of counters of each kind. The least recently updated counter is evicted first. */
 const defaultLimits = { all: 1, seat: 2 * seatCountMax, program: 1_024 };
@@ -51,24 +49,16 @@ export type DissentCounter = {
 };
 
 /** The answers in lanes that accepted a result. Silent, late and abstaining seats are not counted. */
-function answersOf({ id, record, lanes, hidden }: EndedJob, parameters: NetworkParameters) {
+function answersOf(job: EndedJob, parameters: NetworkParameters) {
+  const { record } = job;
   // A seat that runs a lane alone always agrees.
   if (record.tier === 'none' || record.reason === jobFaultCode) return [];
-  return [
-    ...lanes.flatMap(({ slots, accepted }) =>
-      accepted === null
-        ? []
-        : slots.map((slot) => ({ seat: slot.seat, verdict: legacySlotVerdict(slot, accepted) })),
-    ),
-    ...hidden.flatMap((lane, number) =>
-      acceptedClaim(lane) === null
-        ? []
-        : slotVerdicts(lane, rulesOfLane(id, record, parameters, number)).map((verdict, at) => ({
-            seat: lane.slots[at]!.seat,
-            verdict,
-          })),
-    ),
-  ].filter(({ verdict }) => !['silent', 'abstaining', 'unopened'].includes(verdict));
+  return observeEndedLanes(job)
+    .filter(({ acceptedClaim }) => acceptedClaim !== null)
+    .flatMap(({ state, verdicts }) =>
+      verdicts(parameters).map((verdict, at) => ({ seat: state.slots[at]!.seat, verdict })),
+    )
+    .filter(({ verdict }) => !['silent', 'abstaining', 'unopened'].includes(verdict));
 }
 
 export function createDissentCounter(rules: LedgerRules, limits = defaultLimits): DissentCounter {

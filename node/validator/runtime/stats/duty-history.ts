@@ -4,8 +4,8 @@
  * This folder has what a node records for its operator. None of it affects consensus.
  *
  * - This file derives the rows from final blocks and reads them back in pages. `duty-row.ts` is the
- *   stored format, and `duty-outcome.ts` describes how one draw ended and what it was paid
- *   (`legacy/` under rules 1).
+ *   stored format, and `duty-outcome.ts` describes how one draw ended and what it was paid.
+ * - `observed-lane.ts` is how these files and the API see a lane of any kind.
  * - `duty-summary.ts` summarizes the latest draws.
  * - `dissent.ts` counts how often each seat and each program has disagreed with accepted results.
  * - `clocks.ts` compares this computer's clock with the clocks of other seats.
@@ -15,26 +15,16 @@
 
 import { concatBytes, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import { uint64 } from '../../../../protocol/crypto/hash.ts';
-import type { LaneState } from '../../../../protocol/lane/lane.ts';
-import type { LegacyLane } from '../../../../protocol/lane/legacy/lane.ts';
 import type { ChainState, LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { jobFaultCode, unlessFault } from '../../../../protocol/ledger/item-fault.ts';
-import {
-  hidesClaims,
-  type JobRecord,
-  rulesOfLane,
-} from '../../../../protocol/ledger/job-record.ts';
+import type { JobRecord } from '../../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
-import { paidSlots } from '../../../../protocol/ledger/jobs/jobs.ts';
-import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
-import { legacyLaneEntry, paidLegacySlots } from '../../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { digestBytes } from '../../../../protocol/params.ts';
 import type { DutyView } from '../../../api-schema/duty-view.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
-import { dutyRows } from './duty-outcome.ts';
 import { type DutyRow, dutyRowCodec } from './duty-row.ts';
-import { legacyDutyRows } from './legacy/duty-outcome.ts';
+import { observeEndedLanes, observeLane, observeRunningLanes } from './lane-kinds.ts';
 
 /** Maximum number of rows per page. */
 export const dutyPageMax = 1_000;
@@ -63,18 +53,14 @@ export function dutyChanges(
     changes.push({ bucket: 'duty', key: dutyKey(row), value: dutyRowCodec.encode(row) });
   };
   const { parameters } = rules.genesis;
-  for (const { id, record, lanes, hidden, payments } of ended) {
+  for (const job of ended) {
+    const { record, payments } = job;
     if (!isOf(record)) continue;
-    const shown = paidTo(seat, lanes.flatMap(paidLegacySlots), payments);
-    for (const [number, lane] of lanes.entries())
-      legacyDutyRows({ id, record, number, lane, paid: shown }, rules, seat).forEach(put);
     const putRows = (): void => {
-      const slots = hidden.flatMap((lane, number) =>
-        paidSlots(lane, rulesOfLane(id, record, parameters, number)),
-      );
+      const lanes = observeEndedLanes(job);
+      const slots = lanes.flatMap((lane) => lane.paidSlots(parameters));
       const paid = paidTo(seat, slots, payments);
-      for (const [number, lane] of hidden.entries())
-        dutyRows({ id, record, number, lane, paid }, parameters, seat).forEach(put);
+      for (const lane of lanes) lane.dutyRows(parameters, seat, paid).forEach(put);
     };
     // The job's lanes may trigger the same bug that the ledger has just recovered from.
     if (record.reason === jobFaultCode) unlessFault(putRows, () => undefined, 'F24');
@@ -91,20 +77,11 @@ export function dutyChanges(
   for (const id of now.open()) {
     const record = now.job(id)!;
     if (!isOf(record)) continue;
-    for (let number = 0; number < (record.plan?.lanes ?? 0); number++) {
-      const at = { id, record, number, paid: null };
-      // An unchanged lane is the same object and can be skipped.
-      if (hidesClaims(record)) {
-        const known = laneEntry(old, id, number).get();
-        const lane = laneEntry(now, id, number).existing();
-        const rowsAt = (one: LaneState) => dutyRows({ ...at, lane: one }, parameters, seat);
-        if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
-      } else {
-        const known = legacyLaneEntry(old, id, number).get();
-        const lane = legacyLaneEntry(now, id, number).existing();
-        const rowsAt = (one: LegacyLane) => legacyDutyRows({ ...at, lane: one }, rules, seat);
-        if (known !== lane) putChanged(known === null ? [] : rowsAt(known), rowsAt(lane));
-      }
+    for (const [number, lane] of observeRunningLanes(now, id, record).entries()) {
+      const known = observeLane(old, { id, record, number });
+      if (known?.state === lane.state) continue;
+      const knownRows = known?.dutyRows(parameters, seat, null) ?? [];
+      putChanged(knownRows, lane.dutyRows(parameters, seat, null));
     }
   }
   return changes;
@@ -116,10 +93,10 @@ export function dutyChanges(
  */
 function paidTo<S extends { readonly seat: number }>(
   seat: number,
-  paidLegacySlots: readonly S[],
+  paidSlots: readonly S[],
   payments: EndedJob['payments'],
 ): ReadonlyMap<S, bigint> {
-  const slots = paidLegacySlots.filter((slot) => slot.seat === seat);
+  const slots = paidSlots.filter((slot) => slot.seat === seat);
   const paid = new Map(slots.map((slot) => [slot, 0n]));
   for (const [index, { tokens }] of payments.filter((one) => one.seat === seat).entries()) {
     const slot = slots[Math.min(index, slots.length - 1)];

@@ -11,25 +11,60 @@ import { type SlotVerdict, slotVerdicts } from '../../../../protocol/lane/votes.
 import type { NetworkParameters } from '../../../../protocol/ledger/genesis.ts';
 import { jobFaultCode } from '../../../../protocol/ledger/item-fault.ts';
 import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
+import { endedLanes } from '../../../../protocol/ledger/jobs/end.ts';
+import { paidSlots } from '../../../../protocol/ledger/jobs/jobs.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import {
   type DutyRow,
   type DutyStatus,
   dutyRowOf,
   earnedText,
   type JobLane,
+  type LaneOfJob,
   lawlessWhy,
 } from './duty-row.ts';
+import type { LaneObserver, ObservedLane, ObservedSlot } from './observed-lane.ts';
 
-type LaneAt = JobLane<LaneState, Slot>;
+type LaneAt = JobLane<LaneState>;
 
-/** The rows of a seat in one lane, one per draw. */
-export function dutyRows(
-  at: LaneAt,
-  parameters: NetworkParameters,
-  seat: number,
-): readonly DutyRow[] {
-  const { id, record, number, lane } = at;
-  const rules = rulesOfLane(id, record, parameters, number);
+export const laneObserver: LaneObserver = {
+  open: (cursor, at) => {
+    const lane = laneEntry(cursor, at.id, at.number).get();
+    return lane && observed(at, lane);
+  },
+  ended: (job) =>
+    endedLanes(job).map((lane, number) =>
+      observed({ id: job.id, record: job.record, number }, lane),
+    ),
+};
+
+function observed(at: LaneOfJob, lane: LaneState): ObservedLane {
+  const rulesOf = (parameters: NetworkParameters): LaneRules =>
+    rulesOfLane(at.id, at.record, parameters, at.number);
+  return {
+    state: lane,
+    acceptedClaim: acceptedClaim(lane),
+    verdicts: (parameters) => slotVerdicts(lane, rulesOf(parameters)),
+    isOverdue: (slot) => missedDeadline(lane, slot),
+    paidSlots: (parameters) => paidSlots(lane, rulesOf(parameters)),
+    dutyRows: (parameters, seat, paid) =>
+      dutyRows({ ...at, lane, paid }, rulesOf(parameters), seat),
+  };
+}
+
+/** Whether the lane drew its next wave without the statement that was due from this slot. */
+function missedDeadline({ waves, log }: LaneState, { seat, wave }: ObservedSlot): boolean {
+  const { closed, commitClose } = waves[wave]!;
+  if (closed === null) return false;
+  const due = commitClose !== null && commitClose <= closed ? 'name' : 'commit';
+  const inTime = log.filter(
+    (one) => one.seat === seat && one.wave === wave && one.height <= closed,
+  );
+  return !inTime.some(({ kind }) => kind === due || kind === 'abstain');
+}
+
+function dutyRows(at: LaneAt, rules: LaneRules, seat: number): readonly DutyRow[] {
+  const { lane } = at;
   const verdicts = slotVerdicts(lane, rules);
   return lane.slots.flatMap((slot, index) =>
     slot.seat === seat

@@ -38,15 +38,17 @@ export const lawlessWhy =
 /** The state of a draw, and the reason for it. */
 export type DutyStatus = readonly [state: DutyState, why: string];
 
-/** One lane of a job, at one block. */
-export type JobLane<Lane, Slot> = {
+export type LaneOfJob = {
   readonly id: Uint8Array;
   readonly record: JobRecord;
   readonly number: number;
-  readonly lane: Lane;
-  /** Payments for the slots of the seat; null until the job ends. */
-  readonly paid: ReadonlyMap<Slot, bigint> | null;
 };
+
+/** The payments for the slots of a seat; null until the job ends. */
+export type SlotPayments = ReadonlyMap<object, bigint> | null;
+
+/** One lane of a job, at one block. */
+export type JobLane<Lane> = LaneOfJob & { readonly lane: Lane; readonly paid: SlotPayments };
 
 type DrawnLane = {
   readonly waves: readonly { readonly base: number }[];
@@ -54,9 +56,9 @@ type DrawnLane = {
 };
 
 /** @param pay - Why the slot was paid or not; null if that is undecided or does not apply. */
-export function dutyRowOf<Slot extends { readonly wave: number; readonly seat: number }>(
-  { id, record, number, lane, paid }: JobLane<DrawnLane, Slot>,
-  slot: Slot,
+export function dutyRowOf(
+  { id, record, number, lane, paid }: JobLane<DrawnLane>,
+  slot: { readonly wave: number; readonly seat: number },
   [state, why]: DutyStatus,
   pay: string | null,
 ): DutyRow {

@@ -2,16 +2,11 @@
 
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import type { ChainState } from '../../../../protocol/ledger/chain.ts';
-import {
-  hidesClaims,
-  type JobPlan,
-  type JobRecord,
-} from '../../../../protocol/ledger/job-record.ts';
-import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
-import { legacyLaneEntry } from '../../../../protocol/ledger/legacy/jobs.ts';
+import type { JobPlan, JobRecord } from '../../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { formatRatio, type Ratio, ratio } from '../../../../protocol/ratio.ts';
 import { type DutySummaryView, type DutyView, dutyStates } from '../../../api-schema/duty-view.ts';
+import { observeRunningLanes } from './lane-kinds.ts';
 
 /** Maximum number of jobs in a summary, because the exact fraction gets longer with each job. */
 export const summaryJobsMax = 1_000;
@@ -97,18 +92,10 @@ export function dutySummary(
 }
 
 function slotCount(cursor: StateCursor, id: Uint8Array, record: JobRecord): number {
-  const { plan, lanes, ended } = record;
-  const isHidden = hidesClaims(record);
+  const { lanes, ended } = record;
   if (ended !== null)
     return lanes.flatMap(({ waves }) => waves).reduce((sum, { seats }) => sum + seats, 0);
-  let count = 0;
-  for (let lane = 0; lane < plan!.lanes; lane++) {
-    const { slots } = isHidden
-      ? laneEntry(cursor, id, lane).existing()
-      : legacyLaneEntry(cursor, id, lane).existing();
-    count += slots.length;
-  }
-  return count;
+  return observeRunningLanes(cursor, id, record).flatMap(({ state }) => state.slots).length;
 }
 
 function textOf(summary: Omit<DutySummaryView, 'text'>, chance: Ratio): string {

@@ -5,7 +5,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { hash } from '../../../../protocol/crypto/hash.ts';
-import { type CommonLaneRules, laneTable } from '../../../../protocol/lane/common.ts';
+import { type CommonLaneRules, isReopened, laneTable } from '../../../../protocol/lane/common.ts';
 import {
   emptyLegacyLane,
   type LegacyLane,
@@ -17,7 +17,7 @@ import {
   drawLegacyWave,
   endLegacyBlock,
 } from '../../../../protocol/lane/legacy/phases.ts';
-import { acceptableClaims, isReopened } from '../../../../protocol/lane/legacy/votes.ts';
+import { acceptableClaims } from '../../../../protocol/lane/legacy/votes.ts';
 import { compare, type Ratio, ratio, zero } from '../../../../protocol/ratio.ts';
 import { drawBudget } from '../../../../protocol/sampling/plan.ts';
 import { divide } from '../../../support/divide.ts';

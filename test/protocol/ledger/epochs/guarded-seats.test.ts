@@ -31,7 +31,7 @@ import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';
 import { faultyMax } from '../../../../protocol/params.ts';
 import { earlyVotes } from '../../../../protocol/receipt/early-votes.ts';
 import type { StateProof } from '../../../../protocol/receipt/state/proof.ts';
-import { rankOf } from '../../../../protocol/replica/block-content.ts';
+import { rankOf } from '../../../../protocol/replica/mempool.ts';
 import { withOne } from '../../../../protocol/replica/pending-lanes.ts';
 import { laboratory, lone, only } from '../../../simulation/lone.ts';
 import { simulatedJob } from '../../../simulation/network.ts';

@@ -1,34 +1,65 @@
 /** Describes the outcome of a seat's draws under rules 1, whose seats reveal their claims. */
+
 import {
   currentWave,
   type LegacyLane,
   type LegacySlot,
   type LegacyWave,
+  legacySlotVerdict,
   slotVotes,
 } from '../../../../../protocol/lane/legacy/lane.ts';
 import { legacyLaneFuel } from '../../../../../protocol/lane/legacy/phases.ts';
-import type { LedgerRules } from '../../../../../protocol/ledger/chain.ts';
-import { rulesOfLegacyLane } from '../../../../../protocol/ledger/legacy/jobs.ts';
+import type { NetworkParameters } from '../../../../../protocol/ledger/genesis.ts';
+import { commonLaneRules } from '../../../../../protocol/ledger/job-record.ts';
+import {
+  endedLegacyLanes,
+  legacyLaneEntry,
+  paidLegacySlots,
+} from '../../../../../protocol/ledger/legacy/jobs.ts';
 import {
   type DutyRow,
   type DutyStatus,
   dutyRowOf,
   earnedText,
   type JobLane,
+  type LaneOfJob,
   lawlessWhy,
 } from '../duty-row.ts';
+import type { LaneObserver, ObservedLane } from '../observed-lane.ts';
 
-type LegacyLaneAt = JobLane<LegacyLane, LegacySlot>;
+type LegacyLaneAt = JobLane<LegacyLane>;
 
-/** The rows of a seat in one lane, one per draw. */
-export function legacyDutyRows(
+export const legacyLaneObserver: LaneObserver = {
+  open: (cursor, at) => {
+    const lane = legacyLaneEntry(cursor, at.id, at.number).get();
+    return lane && observed(at, lane);
+  },
+  ended: (job) =>
+    endedLegacyLanes(job).map((lane, number) =>
+      observed({ id: job.id, record: job.record, number }, lane),
+    ),
+};
+
+function observed(at: LaneOfJob, lane: LegacyLane): ObservedLane {
+  const { slots, claims, accepted } = lane;
+  return {
+    state: lane,
+    acceptedClaim: accepted === null ? null : claims[accepted]!,
+    verdicts: () => slots.map((slot) => legacySlotVerdict(slot, accepted)),
+    isOverdue: () => false,
+    paidSlots: () => paidLegacySlots(lane),
+    dutyRows: (parameters, seat, paid) => dutyRows({ ...at, lane, paid }, parameters, seat),
+  };
+}
+
+function dutyRows(
   at: LegacyLaneAt,
-  rules: LedgerRules,
+  parameters: NetworkParameters,
   seat: number,
 ): readonly DutyRow[] {
   return at.lane.slots
     .filter((slot) => slot.seat === seat)
-    .map((slot) => dutyRowOf(at, slot, statusOf(at, slot), payText(at, slot, rules)));
+    .map((slot) => dutyRowOf(at, slot, statusOf(at, slot), payText(at, slot, parameters)));
 }
 
 function statusOf(at: LegacyLaneAt, slot: LegacySlot): DutyStatus {
@@ -131,14 +162,14 @@ function openStatus(lane: LegacyLane, slot: LegacySlot, wave: LegacyWave): DutyS
 function payText(
   { record, number, lane, paid }: LegacyLaneAt,
   slot: LegacySlot,
-  rules: LedgerRules,
+  parameters: NetworkParameters,
 ): string | null {
   if (paid === null)
     return lane.accepted !== null && slotVotes(slot) && slot.claim === lane.accepted
       ? 'it is paid when the job ends'
       : null;
   const tokens = paid.get(slot);
-  const fuel = legacyLaneFuel(lane, rulesOfLegacyLane(record, rules, number));
+  const fuel = legacyLaneFuel(lane, commonLaneRules(record, record.plan!, parameters, number));
   if (tokens !== undefined) return earnedText(tokens, fuel, record);
   if (lane.accepted !== null) return 'not paid: a lane pays for the answer that it accepted';
   if (slot.commit === null) return 'not paid: a lane without a result pays for commits';
