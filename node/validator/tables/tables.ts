@@ -7,8 +7,8 @@
  *
  * - `keeping.ts` is the interface to a table's stored rows. `trie/` implements it for format 2, and `legacy/`
  *   for format 1. Only `conversion.ts` has both formats at once.
- * - `holder.ts` stores the seat's share of each version (`share.ts`), and confirms that of a bulk batch with
- *   `stored`. `schedule.ts` schedules that work.
+ * - `holder.ts` stores the seat's share of each version (`share.ts`), and confirms it with `stored` if the
+ *   ledger waits for that. `schedule.ts` schedules that work.
  * - `supply.ts` gets blobs from the disk or from peers (`ask-holders.ts`). `group-seats.ts` tells it whom to
  *   ask for a group's output.
  * - `maintenance.ts` scrubs the held data and counts its copies. `seat-requests.ts` asks the other seats.
