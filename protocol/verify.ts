@@ -54,20 +54,18 @@ export {
   stateProofBytesMax,
   stateProofCodec,
 } from './receipt/state/proof.ts';
-export {
-  auditTableProof,
-  type ProvedOfTable,
-  type ProvedOrder,
-  type TableAudit,
-  type TableFinding,
-} from './receipt/table/audit.ts';
+export type { TableFinding } from './receipt/table/audit.ts';
 export { isTableProof } from './receipt/table/proof.ts';
 export {
   auditRowsProof,
-  isRowsProof,
+  auditTableProof,
+  type ProvedOfTable,
+  type ProvedOrder,
   type ProvedRows,
   type RowsAudit,
-} from './receipt/table/rows-proof.ts';
+  type TableAudit,
+} from './receipt/table/released.ts';
+export { isRowsProof } from './receipt/table/rows-proof.ts';
 export {
   auditStatement,
   type ProvedStatement,

@@ -1,4 +1,5 @@
 /** A mirror's copy of a table of format 2. It is on disk, so its memory does not grow with the table. */
+import { patchOf } from '../../protocol/table/encoding/rounds.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
 import { isSameTrie, TrieNode, trieOf } from '../../protocol/table/trie/node.ts';
 import { patchCodec } from '../../protocol/table/trie/patch.ts';
@@ -118,7 +119,9 @@ export class StoredReplica implements TrieFormatReplica {
       kept ?? base.versions.laneView(base.version);
     const end = await driveTable(work, { blobs: this.#blobs, sandbox, openTrie });
     const made: RunEnd = end;
-    if ('root' in made && made.patch) await this.#applyPatch(base, made.root, made.patch);
+    if ('failure' in made) return end;
+    const patch = patchOf(made);
+    if (patch !== null) await this.#applyPatch(base, made.root, patch);
     return end;
   }
 

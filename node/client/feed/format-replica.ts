@@ -1,5 +1,7 @@
 /** What a follower needs from its copy of a table, in either table format. */
+
 import { textEnd } from '../../../protocol/json.ts';
+import type { TableOutcomeSize } from '../../../protocol/table/encoding/rounds.ts';
 import type { TableFailure } from '../../../protocol/table/failure.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
@@ -25,9 +27,7 @@ export type TextChange = {
 /** Lines of `[key,value]`, in any order. */
 export type LineChunks = Streamed<readonly string[]>;
 
-export type RunEnd =
-  | { readonly root: Uint8Array; readonly patch?: Uint8Array | null }
-  | { readonly failure: TableFailure };
+export type RunEnd = TableOutcomeSize | { readonly failure: TableFailure };
 
 /** Each method fetches what it lacks, and throws TABLE_FEED_GAP if the node lacks that too. */
 export type FormatReplica = {

@@ -121,7 +121,7 @@ async function replayOrders(
   if (!isSame('messages') || !isSame('refused')) return null;
   // The log can list further orders, which the group has left in the queue.
   const orders = result.results.map(({ failure, refusals }, place): TextOrder => {
-    const { writer, tag, lines, entry = 'step' } = log.orders[place]!;
+    const { writer, tag, lines, entry } = log.orders[place]!;
     const refused = failure ? [] : refusalsAt(replica, refusals);
     return {
       place,

@@ -1,5 +1,7 @@
 /** A follower's copy of a table of format 2, in memory. It fetches what it lacks as witnesses. */
+
 import { hex } from '../../../protocol/bytes.ts';
+import { patchOf } from '../../../protocol/table/encoding/rounds.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
@@ -126,8 +128,10 @@ export class TrieReplica implements TrieFormatReplica {
     const end = await driveTable(work, { blobs: this.#blobs, sandbox, tries, openTrie });
     const made: RunEnd = end;
     // A group leaves its trie, and a bulk batch only its patch.
-    if ('root' in made && made.patch)
-      this.#keep(tries.get(made.root) ?? (await this.#patched(at, base, made.patch)), isComplete);
+    if ('failure' in made) return end;
+    const patch = patchOf(made);
+    if (patch !== null)
+      this.#keep(tries.get(made.root) ?? (await this.#patched(at, base, patch)), isComplete);
     return end;
   }
 

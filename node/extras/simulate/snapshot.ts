@@ -11,7 +11,6 @@ import {
   type StateMap,
 } from '../../../protocol/merkle/map.ts';
 import { digestBytes } from '../../../protocol/params.ts';
-import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { demand, SimulationError } from './error.ts';
 
 export type BlockState = {
@@ -54,7 +53,7 @@ export function formatSnapshot(
 
 function isTableOfFormat2({ key, value }: Record<'key' | 'value', Uint8Array>): boolean {
   const isHead = sameBytes(key, tableKeys.head(key.subarray(-digestBytes)));
-  return isHead && formatOf(tableHeadCodec.decode(value)) === 2;
+  return isHead && tableHeadCodec.decode(value).format === 2;
 }
 
 /** Adds the snapshot's blobs to `store`. */

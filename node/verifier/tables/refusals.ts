@@ -2,9 +2,8 @@
 
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import type { ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
+import type { ProvedOfTable } from '../../../protocol/receipt/table/released.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
-import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 
 type ProvedBatch = Extract<ProvedOfTable, { kind: 'transition' | 'outcome' }>;
 
@@ -17,9 +16,7 @@ const advice = 'ask for the outcome proof of the transaction that matters';
 
 /** The receipt of a whole group does not say which of its orders had transactions. */
 export function mayHaveTransactions({ record, order }: ProvedBatch): boolean {
-  return order === undefined
-    ? isGroup(record) && formatOf(record) === 2
-    : outcomesRootOf(order) !== null;
+  return order === undefined ? isGroup(record) && formatOf(record) === 2 : Boolean(order.outcomes);
 }
 
 export function isAllRefused({ outcome, messages, refused }: TransitionRecord): boolean {

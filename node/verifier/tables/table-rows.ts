@@ -1,10 +1,8 @@
 /** Reads the proof of several rows of one version of a table. */
+
 import { hex } from '../../../protocol/bytes.ts';
-import {
-  auditRowsProof,
-  type ProvedRows,
-  rowsTerms,
-} from '../../../protocol/receipt/table/rows-proof.ts';
+import { type ProvedRows, releasedRows } from '../../../protocol/receipt/table/released.ts';
+import { auditRowsProof, rowsTerms } from '../../../protocol/receipt/table/rows-proof.ts';
 import { oneLine } from '../../base/text.ts';
 import type { FileEvidence, ProvedOutcome } from '../evidence.ts';
 import { auditSettings, type VerifyRequest } from '../request.ts';
@@ -24,7 +22,8 @@ export async function tableRowsEvidence(
   const accounts = proved ? [{ role: 'owner', key: proved.entry.owner } as const] : [];
   // The two proofs can be of one entry at different times.
   const parts = states.flatMap(stateParts).map((part, at) => ({ ...part, id: `${at}`, accounts }));
-  const signed = { title: '', findings, parts, fields: { kind: 'table-rows', proved } as const };
+  const fields = { kind: 'table-rows', proved: proved && releasedRows(proved) } as const;
+  const signed = { title: '', findings, parts, fields };
   if (proved === null) return { ...signed, bounds: [], question: [], outcome: null };
   const table = oneLine(`${JSON.stringify(proved.entry.name)}, ${hex(proved.table)}`);
   // A later edit or failed transition does not name the program that this version had.

@@ -12,6 +12,10 @@ import {
   type ProvedOfTable,
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
+import {
+  type ProvedOfTable as ReleasedProof,
+  releasedProof,
+} from '../../../protocol/receipt/table/released.ts';
 import { hasSignedRequest } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
 import { isConversion } from '../../../protocol/table/encoding/change.ts';
@@ -46,7 +50,7 @@ import { messageOutcome, rangeOutcome } from './table-parts.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';
-  readonly proved: (ProvedOfTable & { readonly height: number }) | null;
+  readonly proved: (ReleasedProof & { readonly height: number }) | null;
   /** For transactions: whether your copy of the batch has signed requests. */
   readonly signedRequests?: BatchRequests;
 };
@@ -67,7 +71,7 @@ export async function tableEvidence(
     parts: signed.parts.map((part) => ({ ...part, accounts: tableAccounts(proved) })),
     fields: {
       kind: 'table-proof',
-      proved: { ...proved, height: state!.proved!.height },
+      proved: { ...releasedProof(proved), height: state!.proved!.height },
       signedRequests: compared.signedRequests,
     },
     findings: [...findings, ...compared.findings],

@@ -1,5 +1,3 @@
-/** The worker that reads tables and lanes. What it returns is verified, unless it says otherwise. */
-import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import '../zod-setup.ts';
 
 import { searchedInputBytesMax } from '../../../node/api-schema/routes/tables.ts';
@@ -69,7 +67,7 @@ const tasks = {
       version,
       lossExponent,
       adversary,
-      format: formatText({ ...head, tableFormat: formatOf(head) }),
+      format: formatText({ ...head, tableFormat: head.format }),
       rowCount: head.rows,
       bytes: head.bytes,
       owners: (control?.owners ?? [head.owner]).map(hex),

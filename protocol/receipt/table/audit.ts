@@ -16,7 +16,7 @@
  * `history.ts` audits a sequence of records, to show that only programs changed a table.
  * `rows-proof.ts` proves rows of earlier versions, and `statement.ts` shows one row without its page.
  *
- * The rules are in spec/protocol/table.md.
+ * Users call these audits through `released.ts`. The rules are in spec/protocol/table.md.
  */
 
 import { mark } from '../../assert.ts';
@@ -32,7 +32,6 @@ import {
   transitionCodec,
 } from '../../ledger/tables/store.ts';
 import { tableAddress } from '../../table/encoding/change.ts';
-import { formatOf } from '../../table/encoding/format.ts';
 import { outcomesRootOf } from '../../table/encoding/orders.ts';
 import { frontVersion } from '../magic.ts';
 import {
@@ -87,10 +86,10 @@ export type TableFinding = Omit<StateFinding, 'check'> & {
 export type ProvedOrder = OmitEach<EndedOrder, 'kind' | 'record'>;
 
 /** What a file proves about a table. It says nothing about later blocks. */
-export type ProvedOfTable = { readonly table: Uint8Array } & (
+export type ProvedAbout<Head, Order> = { readonly table: Uint8Array } & (
   | {
       readonly kind: 'row';
-      readonly head: TableHead;
+      readonly head: Head;
       readonly key: string;
       /** As JSON; null if the table has no such row. */
       readonly value: string | null;
@@ -99,24 +98,24 @@ export type ProvedOfTable = { readonly table: Uint8Array } & (
       readonly kind: 'transition';
       readonly record: TransitionRecord;
       /** Set in the receipt of an order. The record's number and roots are then those of its group. */
-      readonly order?: ProvedOrder;
+      readonly order?: Order;
     }
-  | ({ readonly kind: 'range'; readonly head: TableHead } & ProvedRange)
+  | ({ readonly kind: 'range'; readonly head: Head } & ProvedRange)
   | ({
       readonly kind: 'outcome';
       /** The order has succeeded, even if this message has not. */
       readonly record: TransitionRecord;
-      readonly order: ProvedOrder;
+      readonly order: Order;
     } & ProvedMessage)
 );
+export type ProvedOfTable = ProvedAbout<TableHead, ProvedOrder>;
 
 /** The head or the record on which a proof rests. */
-export function entryOf(proved: ProvedOfTable): TableHead | TransitionRecord {
+export function entryOf<Head>(proved: ProvedAbout<Head, unknown>): Head | TransitionRecord {
   return 'head' in proved ? proved.head : proved.record;
 }
 
-/** The result of {@link auditTableProof}. */
-export type TableAudit = {
+export type TableAuditOf<Proved> = {
   readonly findings: readonly TableFinding[];
   readonly verdict: AuditVerdict;
   /** The code of the deciding finding; null if verified. */
@@ -124,8 +123,9 @@ export type TableAudit = {
   /** The audit of the embedded state proof; null if the file cannot be read. */
   readonly state: StateAudit | null;
   /** Null unless verified. A verified receipt can show that its transition has failed. */
-  readonly proved: ProvedOfTable | null;
+  readonly proved: Proved | null;
 };
+export type TableAudit = TableAuditOf<ProvedOfTable>;
 
 /**
  * Audits the bytes of a table proof.
@@ -268,7 +268,7 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
     if (found === null) return other;
     const { table, head } = found;
     if (head.isDeleted) return fails('AUDIT_TABLE', 'the table was deleted');
-    const pages = formatOf(head) === 1 ? ` in ${head.pages} pages` : '';
+    const pages = head.format === 1 ? ` in ${head.pages} pages` : '';
     return holds(`version ${head.version}, with ${head.rows} rows${pages}`, {
       kind: 'row',
       table,

@@ -110,10 +110,10 @@ export function otherRowCount(proof: Uint8Array, provedCount: number): number {
 }
 
 /** What a head or a record shows about one version. A time is null if it does not show it. */
-type ShownVersion = {
+type ShownVersion<Head> = {
   readonly table: Uint8Array;
   /** The head or the record, for the table's name, owners and error bound. */
-  readonly entry: TableHead | TransitionRecord;
+  readonly entry: Head | TransitionRecord;
   readonly version: number;
   readonly root: Uint8Array;
   /** The version contains no transition that began after this chain time. */
@@ -123,12 +123,12 @@ type ShownVersion = {
 };
 
 /** What a proof of rows shows. A value is JSON, or null if the version has no such row. */
-export type ProvedRows = ShownVersion & {
+export type RowsOfVersion<Head> = ShownVersion<Head> & {
   readonly rows: readonly { readonly key: string; readonly value: string | null }[];
 };
+export type ProvedRows = RowsOfVersion<TableHead>;
 
-/** The result of {@link auditRowsProof}. */
-export type RowsAudit = {
+export type RowsAuditOf<Proved> = {
   readonly findings: readonly TableFinding[];
   readonly verdict: AuditVerdict;
   /** The code of the deciding finding; null if verified. */
@@ -136,7 +136,7 @@ export type RowsAudit = {
   /** The audits of the one or two state proofs in the file. */
   readonly states: readonly StateAudit[];
   /** Null unless verified. */
-  readonly proved: ProvedRows | null;
+  readonly proved: Proved | null;
 };
 
 /** Audits a proof of rows offline. Returns an audit for any input. @see spec/protocol/table.md Z90 to Z92 */
@@ -144,7 +144,7 @@ export function auditRowsProof(
   bytes: Uint8Array,
   trust: Trust | null,
   options: StateAuditOptions = {},
-): RowsAudit {
+): RowsAuditOf<ProvedRows> {
   mark('Z90');
   const findings: TableFinding[] = [];
   const report = <T>(
@@ -182,10 +182,7 @@ export function auditRowsProof(
   };
 }
 
-export function rowsTerms(
-  { entry }: Pick<ShownVersion, 'entry'>,
-  { proof }: StateAudit,
-): StateTerms {
+export function rowsTerms({ entry }: Pick<ProvedRows, 'entry'>, { proof }: StateAudit): StateTerms {
   const { lossExponent, adversary } = entry;
   const subject = 'any version since the table was last created';
   return { lossExponent, adversary, rules: proof!.final.version!, subject };
@@ -196,7 +193,7 @@ export type DatedEntry = Pick<ProvedEntry, 'key' | 'value' | 'timeMs'> & {
   readonly network: Uint8Array;
 };
 
-function shownVersion(proved: DatedEntry, version: number): ShownVersion | null {
+function shownVersion(proved: DatedEntry, version: number): ShownVersion<TableHead> | null {
   const { timeMs } = proved;
   const { table, head } = headOfEntry(proved) ?? {};
   if (table && head?.version === version && !head.isDeleted)
@@ -217,7 +214,7 @@ function shownVersion(proved: DatedEntry, version: number): ShownVersion | null 
 export function checkVersion(
   version: number,
   entries: readonly DatedEntry[],
-): CheckOutcome<ShownVersion> {
+): CheckOutcome<ShownVersion<TableHead>> {
   mark('Z91');
   const [first, later = first] = entries.map((entry) => shownVersion(entry, version));
   if (!first || !later || !sameBytes(first.table, later.table))

@@ -9,7 +9,6 @@ import { controlOf, isOwner } from '../../../../protocol/ledger/tables/owners.ts
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { queueFee } from '../../../../protocol/ledger/tables/tables.ts';
 import { conversionRequest, isConversion } from '../../../../protocol/table/encoding/change.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { latestHead, wrongAnswer } from '../read/read.ts';
@@ -76,7 +75,7 @@ export async function convertTable(
 /** Rejects early what the ledger would reject, so that nothing is paid. */
 function checkConvertible({ account }: TableSession, head: TableHead): void {
   const { name } = head;
-  if (formatOf(head) === 2)
+  if (head.format === 2)
     throw new TableError('TABLE_CONVERTED', `the table ${name} already has format 2`);
   if (controlOf(head).threshold === null)
     throw new TableError('TABLE_SEALED', `the table ${name} is sealed, so it keeps its format`);

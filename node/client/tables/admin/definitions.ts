@@ -13,10 +13,7 @@ import type { TableFormatOptions } from './formats.ts';
 type OptionalProgram = Uint8Array | null | undefined;
 
 /** @throws TableError TABLE_NO_SEPARATOR */
-export function checkProgramSeparator(
-  program: OptionalProgram,
-  given: string | null | undefined,
-): void {
+export function checkProgramSeparator(program: OptionalProgram, given: string | null): void {
   if (given === separator || !program || !isDefinitionProgram(program)) return;
   throw new TableError(
     'TABLE_NO_SEPARATOR',

@@ -1,7 +1,6 @@
 /** Proves that no call has sent a long batch with an id, which format 1 and rules 5 do not allow. */
 
 import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { wait } from '../../../base/async.ts';
 import { nullIfUnavailable } from '../read/read.ts';
@@ -37,5 +36,5 @@ export async function isUnsent(
   if (earlier !== null) return !namesBatch(earlier, batch);
   const state = await provedAfter(session, firstAttempt.latestMs, [tableKeys.head(table)]);
   const head = state === 'open' ? null : tableStore(state.cursor).head(table).get();
-  return head !== null && formatOf(head) === 1;
+  return head !== null && head.format === 1;
 }

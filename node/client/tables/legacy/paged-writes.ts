@@ -3,7 +3,6 @@
 import { hex } from '../../../../protocol/bytes.ts';
 import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { listEntryCost } from '../../../../protocol/table/encoding/rounds.ts';
 import { pageLimits } from '../../../../protocol/table/legacy/page.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
@@ -22,7 +21,7 @@ const splitPageBytes = 1_024;
  * bulk. Its callers may rely on a record that names them, and on long batches staying out of the blocks.
  */
 export function keepsOrderSmall(head: TableHead, isPlainBatch: boolean): boolean {
-  return isPlainBatch && formatOf(head) === 1;
+  return isPlainBatch && head.format === 1;
 }
 
 /** The fuel for the page list, which the orders of a group share. It is 0 in format 2, which has no pages. */

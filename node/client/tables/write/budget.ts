@@ -11,7 +11,7 @@ import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/sto
 import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import type { TableTask } from '../../../../protocol/ledger/tasks/store.ts';
 import { orderSizeOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
-import { formatOf, type TableFormat } from '../../../../protocol/table/encoding/format.ts';
+import type { TableFormat } from '../../../../protocol/table/encoding/format.ts';
 import {
   orderCharges,
   orderGrowthMax,
@@ -129,7 +129,7 @@ export function budgetFor(
     bytes: bytes + senderBytes * messages,
   }));
   const forecasts: Record<TableFormat, typeof trieWork> = { 1: pagedWork, 2: trieWork };
-  const { grown, work } = forecasts[formatOf(head)](terms, addressed, growth);
+  const { grown, work } = forecasts[head.format](terms, addressed, growth);
   return escrowsAndDeposit(terms, rounds[0]?.bytes ?? 0, work, grown);
 }
 

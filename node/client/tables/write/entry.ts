@@ -2,7 +2,6 @@
 import { hex } from '../../../../protocol/bytes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { readModule } from '../../../../protocol/wasm/sections.ts';
 import { abortable } from '../../../base/async.ts';
@@ -65,8 +64,8 @@ export async function entryFor(
   head: TableHead,
   { batch, each = null, isEdit, entry }: EntryRequest,
 ): Promise<TableEntry> {
-  if (entry === 'transact' && formatOf(head) === 1) throw needsFormat2(head.name);
-  if (isEdit || formatOf(head) === 1) return 'step';
+  if (entry === 'transact' && head.format === 1) throw needsFormat2(head.name);
+  if (isEdit || head.format === 1) return 'step';
   const { entries } = await programOf(session, head.program!);
   const chosen = entry ?? (each === null ? entries[0]! : 'step');
   if (!entries.includes(chosen))
@@ -118,5 +117,5 @@ export function checkInstallable(
       'TABLE_TRANSACT_UNSUPPORTED',
       'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --template step`, or ask the operators to switch the network to rules 6',
     );
-  if (head !== undefined && formatOf(head) === 1) throw needsFormat2(head.name);
+  if (head !== undefined && head.format === 1) throw needsFormat2(head.name);
 }

@@ -16,7 +16,6 @@ import { hash } from '../../../../protocol/crypto/hash.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { isDevGenesis } from '../../../../protocol/receipt/trust/trust.ts';
-import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import {
   notSmallCode,
   orderBytesMax,
@@ -140,7 +139,7 @@ async function checkFitsFormat(session: TableSession, request: IdRequest): Promi
   const beganMs = Date.now();
   const hasLarge = await takesLargeOrders(session, table);
   const fitsLarge = fitsOrder(batch, true);
-  if (hasLarge && fitsLarge && formatOf(await provedHead(session, table)) === 2) return;
+  if (hasLarge && fitsLarge && (await provedHead(session, table)).format === 2) return;
   // A ticket shows that an earlier call has sent this batch, whatever the node says now.
   const hasTicket = request.ticketMs !== undefined;
   const first = {

@@ -264,7 +264,7 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
       return;
     }
     for (const message of pack) message.leaveOrder = null;
-    const hasSteps = error.detail.entry === undefined;
+    const hasSteps = error.detail.entry !== 'transact';
     // A step that loops and a lack of fuel look alike: both use up what the order has declared.
     const lacksFuel =
       hasSteps && isLarge && error.code === notSmallCode && 2 * used >= (fuelMax ?? orderFuelMax);
