@@ -1,6 +1,6 @@
 /** Gives users the results of table audits as all releases have: without the tags of decoded values. */
 import type { EndedOrder } from '../../ledger/tables/order-store.ts';
-import type { TableHead as TaggedHead } from '../../ledger/tables/store.ts';
+import type { TableHead } from '../../ledger/tables/store.ts';
 import type { InFormat } from '../../table/encoding/rounds.ts';
 import type { StateAuditOptions } from '../state/audit.ts';
 import type { Trust } from '../trust/trust.ts';
@@ -10,7 +10,7 @@ import type { RowsAuditOf, RowsOfVersion } from './rows-proof.ts';
 import * as rows from './rows-proof.ts';
 
 /** Only a table of format 2 has the optional fields. `createdMs` is the time of its creation or conversion. */
-type ProvedHead = Omit<InFormat<TaggedHead, 1>, 'format'> & {
+type ProvedHead = Omit<InFormat<TableHead, 1>, 'format'> & {
   readonly separator?: string | null;
   readonly patch?: Uint8Array | null;
   readonly createdMs?: number;
@@ -33,7 +33,7 @@ export type TableAudit = TableAuditOf<ProvedOfTable>;
 /** The result of {@link auditRowsProof}. */
 export type RowsAudit = RowsAuditOf<ProvedRows>;
 
-function releasedHead({ format: _, control, ...head }: TaggedHead): ProvedHead {
+function releasedHead({ format: _, control, ...head }: TableHead): ProvedHead {
   return { ...head, ...(control && { control }) };
 }
 

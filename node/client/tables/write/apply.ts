@@ -7,9 +7,9 @@
  *    issues a *ticket* with that tag, so an interrupted writer can find out if the batch was applied.
  * 4. `follow.ts` finds the record by the tag, or proves that there will be none. `result.ts` reads it.
  *
- * From rules 5, a small batch skips steps 2 and 3: `order.ts` sends it inside its transaction, as an
+ * A small batch skips steps 2 and 3: `order.ts` sends it inside its transaction, as an
  * *order*. It takes those steps, as a *bulk batch*, only after a proof that it was too big for an order.
- * In table format 2, a *large order* comes between the two. `../writer/large-size.ts` chooses the fuel that it declares.
+ * A *large order* comes between the two. `../writer/large-size.ts` chooses the fuel that it declares.
  *
  * `entry.ts` decides whether the lines are *transactions*. Those always go as a large order, never in bulk.
  * On request, `pieces.ts` sends a long batch of them in several. `../local/sources.ts` finds where they have failed.
@@ -22,6 +22,7 @@
  * `../local/dry-run.ts` runs a whole batch locally instead. `../read/audit.ts` checks how past versions were made.
  * `../read/read.ts` audits every row and result that is returned. Lists and status are not verified.
  * `../endpoints.ts` has the requests, `../session.ts` the shared state, and `../text.ts` the display strings.
+ * `../legacy/` has what only table format 1 and rules 5 need.
  *
  * The rules are in spec/protocol/table.md.
  */

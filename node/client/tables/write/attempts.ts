@@ -5,7 +5,9 @@
  * before had no effect. An order that was only refused is *offered* again with the same tag, which needs no
  * proof, because the ledger accepts a tag once.
  */
+
 import { assert, unreachable } from '../../../../protocol/assert.ts';
+import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
 import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
 
 /** How often one call sends a batch again after a failure that its messages did not cause. */
@@ -134,7 +136,7 @@ function afterOrder(attempt: WriteAttempt, outcome: OrderEnded): WriteAttempt | 
   const isTooBig = code === notSmallCode || (code === 'TABLE_BUDGET' && budget === undefined);
   const isSplitByWriter = attempt.caller === 'writer' && attempt.messageCount > 1;
   if (!isTooBig || isOfTransactions || isSplitByWriter) return resend({ ...attempt, budget }, code);
-  const prefersOrder = mayBeLarge && attempt.fuelMax === undefined;
+  const prefersOrder = mayBeLarge && orderSizeOf(attempt.fuelMax).size === 'small';
   return advance({ ...attempt, budget, prefersOrder, fuelMax: attempt.largeFuelMax });
 }
 

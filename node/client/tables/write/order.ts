@@ -5,7 +5,7 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
-import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
+import { orderSizeOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import {
   notSmallCode,
   orderBytesMax,
@@ -156,7 +156,7 @@ export async function sendOrder(
 ): Promise<SentOrder | null> {
   const request = { ...options, budget: attempt.budget, fuelMax: attempt.fuelMax };
   const { table, batch, sharedTag } = request;
-  if (!fitsOrder(batch, request.fuelMax !== undefined)) return null;
+  if (!fitsOrder(batch, orderSizeOf(request.fuelMax).size === 'large')) return null;
   if (!fitsOrder(batch, false) && !(await takesLargeOrders(session, table))) return null;
   const order: OrderInFlight = {
     session,
@@ -277,10 +277,11 @@ async function entryFields(
     const learned = concurrentCount === undefined ? undefined : fuelMax;
     return { fuel, fuelMax: fuelForTransactions(batch.count, fuel, learned), entry };
   }
-  const isLarge = fuelMax !== undefined && allowsLargeOrder(session, request, basis);
+  const wanted = orderSizeOf(fuelMax);
+  const isLarge = wanted.size === 'large' && allowsLargeOrder(session, request, basis);
   // With the default fuel, a message that needs more gives TABLE_NOT_SMALL, so no sample is needed.
   const { fuel = isLarge ? messageFuelMax : orderFuelMax } = request;
-  return { fuel, ...(isLarge && { fuelMax }) };
+  return { fuel, ...(isLarge && { fuelMax: wanted.fuelMax }) };
 }
 
 /** Signs and sends the order. Without `proved`, the order's entry or its absence decides the outcome. */
