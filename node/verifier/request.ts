@@ -5,7 +5,7 @@ import type { TransitionRecord } from '../../protocol/ledger/tables/store.ts';
 import type { Audit, FoldOutcome, FoldWork } from '../../protocol/receipt/job/audit.ts';
 import type { ReexecutedSubtask } from '../../protocol/receipt/job/reexecution.ts';
 import type { StateAuditOptions } from '../../protocol/receipt/state/audit.ts';
-import type { ProvedOrder } from '../../protocol/receipt/table/audit.ts';
+import type { TaggedOrder } from '../../protocol/receipt/table/audit.ts';
 import type { ProofTrace } from '../../protocol/receipt/trace.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import type { CheckOutcome } from '../../protocol/receipt/verdict.ts';
@@ -78,7 +78,7 @@ export type Reexecution = {
     table: Uint8Array,
     record: TransitionRecord,
     copies: readonly Uint8Array[],
-    order?: ProvedOrder,
+    order?: TaggedOrder,
   ) => Promise<CheckOutcome<true>>;
 };
 

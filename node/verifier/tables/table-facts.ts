@@ -7,8 +7,8 @@ import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
 import {
   entryOf,
   orderText,
-  type ProvedOfTable,
-  type ProvedOrder,
+  type TaggedOrder,
+  type TaggedProof,
 } from '../../../protocol/receipt/table/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { isConversion } from '../../../protocol/table/encoding/change.ts';
@@ -27,7 +27,7 @@ export function factsOf(texts: Readonly<Record<string, string>>): readonly Fact[
 }
 
 /** Which table it is, and what was asked of it. */
-export function tableFacts(proved: ProvedOfTable): readonly Fact[] {
+export function tableFacts(proved: TaggedProof): readonly Fact[] {
   const { name } = entryOf(proved);
   const each = 'head' in proved ? null : proved.record.each;
   const table = `${JSON.stringify(name)}, ${hex(proved.table)}`;
@@ -45,7 +45,7 @@ export function controlFacts(
   return [{ name: 'control', text: controlText(control), details }];
 }
 
-export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {
+export function tableAccounts(proved: TaggedProof): readonly PartAccount[] {
   if ('head' in proved) return [{ role: 'owner', key: proved.head.owner }];
   return [
     { role: 'owner', key: proved.record.owner },
@@ -54,7 +54,7 @@ export function tableAccounts(proved: ProvedOfTable): readonly PartAccount[] {
 }
 
 export function outcomeFacts(
-  proved: Extract<ProvedOfTable, { kind: 'row' | 'transition' }>,
+  proved: Extract<TaggedProof, { kind: 'row' | 'transition' }>,
   entry: ProvedEntry,
 ): readonly Fact[] {
   if (proved.kind === 'transition')
@@ -87,7 +87,7 @@ export function headTexts(
 
 function transactionTexts(
   { messages, refused }: TransitionRecord,
-  order: ProvedOrder | undefined,
+  order: TaggedOrder | undefined,
 ): Readonly<Record<string, string>> {
   if (order?.entry !== 'transact') return {};
   const entry = 'transact: each message is a transaction';
@@ -101,7 +101,7 @@ function transactionTexts(
 
 function groupTexts(
   record: TransitionRecord,
-  order: ProvedOrder | undefined,
+  order: TaggedOrder | undefined,
 ): Readonly<Record<string, string>> {
   if (isGroup(record))
     return { group: 'the batch is a log of several orders, each with its own writer and outcome' };

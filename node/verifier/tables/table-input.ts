@@ -6,7 +6,8 @@ import {
   auditTableProof,
   entryOf,
   headOfEntry,
-  type TableAudit,
+  type TableAuditOf,
+  type TaggedProof,
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
@@ -129,7 +130,7 @@ export async function sideFileEvidence(
 function auditVersion(
   proof: Uint8Array,
   { trust, host }: VerifyRequest,
-): Pick<TableAudit, 'proved' | 'code' | 'findings' | 'state'> {
+): Pick<TableAuditOf<TaggedProof>, 'proved' | 'code' | 'findings' | 'state'> {
   if (isTableProof(proof)) return auditTableProof(proof, trust, host);
   const state = auditStateProof(proof, trust, host);
   if (state.proved === null) return { ...state, proved: null, state };

@@ -1,6 +1,6 @@
 /** What a report says about a range of rows, and about the outcome of one transaction. */
 import type { ProvedEntry } from '../../../protocol/receipt/state/audit.ts';
-import { orderText, type ProvedOfTable } from '../../../protocol/receipt/table/audit.ts';
+import { orderText, type TaggedProof } from '../../../protocol/receipt/table/audit.ts';
 import {
   type SignedOutcome,
   signedOutcomeText,
@@ -11,7 +11,7 @@ import type { ProvedOutcome } from '../evidence.ts';
 import { dateText } from '../text.ts';
 import { factsOf, headTexts } from './table-facts.ts';
 
-type ProvedAs<Kind> = Extract<ProvedOfTable, { kind: Kind }>;
+type ProvedAs<Kind> = Extract<TaggedProof, { kind: Kind }>;
 
 function extentText({
   prefix,

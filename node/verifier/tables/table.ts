@@ -9,13 +9,10 @@ import {
   auditTableProof,
   entryOf,
   orderText,
-  type ProvedOfTable,
+  type TaggedProof,
   tableTerms,
 } from '../../../protocol/receipt/table/audit.ts';
-import {
-  type ProvedOfTable as ReleasedProof,
-  releasedProof,
-} from '../../../protocol/receipt/table/released.ts';
+import { type ProvedOfTable, releasedProof } from '../../../protocol/receipt/table/released.ts';
 import { hasSignedRequest } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { holds } from '../../../protocol/receipt/verdict.ts';
 import { isConversion } from '../../../protocol/table/encoding/change.ts';
@@ -50,7 +47,7 @@ import { messageOutcome, rangeOutcome } from './table-parts.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';
-  readonly proved: (ReleasedProof & { readonly height: number }) | null;
+  readonly proved: (ProvedOfTable & { readonly height: number }) | null;
   /** For transactions: whether your copy of the batch has signed requests. */
   readonly signedRequests?: BatchRequests;
 };
@@ -128,7 +125,7 @@ export async function compareRowCopies(
 }
 
 async function compareCopies(
-  proved: ProvedOfTable,
+  proved: TaggedProof,
   { name, copies, host }: VerifyRequest,
 ): Promise<TableCopies> {
   if ('head' in proved) return compareRowCopies(proved.head, { name, copies });
@@ -229,7 +226,7 @@ async function readBatch(
 }
 
 function tableOutcome(
-  proved: ProvedOfTable,
+  proved: TaggedProof,
   entry: ProvedEntry,
   findings: readonly ReportFinding[],
 ): ProvedOutcome {

@@ -1,3 +1,4 @@
+/** The pages of a version in format 2, from the outline in a side file or from the rows of an export. */
 import { bytesOfLines } from '../../../protocol/table/row.ts';
 import { TrieNode, trieOf } from '../../../protocol/table/trie/node.ts';
 import { outlineQuery, pagesOfOutline, stubOfPage } from '../../../protocol/table/trie/pages.ts';

@@ -1,3 +1,4 @@
+/** The worker that reads tables and lanes. What it returns is verified, unless it says otherwise. */
 import '../zod-setup.ts';
 
 import { searchedInputBytesMax } from '../../../node/api-schema/routes/tables.ts';

@@ -83,7 +83,7 @@ export type TableFinding = Omit<StateFinding, 'check'> & {
 };
 
 /** An order's place in its group, the group's log, and what the order cost. */
-export type ProvedOrder = OmitEach<EndedOrder, 'kind' | 'record'>;
+export type TaggedOrder = OmitEach<EndedOrder, 'kind' | 'record'>;
 
 /** What a file proves about a table. It says nothing about later blocks. */
 export type ProvedAbout<Head, Order> = { readonly table: Uint8Array } & (
@@ -108,7 +108,7 @@ export type ProvedAbout<Head, Order> = { readonly table: Uint8Array } & (
       readonly order: Order;
     } & ProvedMessage)
 );
-export type ProvedOfTable = ProvedAbout<TableHead, ProvedOrder>;
+export type TaggedProof = ProvedAbout<TableHead, TaggedOrder>;
 
 /** The head or the record on which a proof rests. */
 export function entryOf<Head>(proved: ProvedAbout<Head, unknown>): Head | TransitionRecord {
@@ -125,7 +125,6 @@ export type TableAuditOf<Proved> = {
   /** Null unless verified. A verified receipt can show that its transition has failed. */
   readonly proved: Proved | null;
 };
-export type TableAudit = TableAuditOf<ProvedOfTable>;
 
 /**
  * Audits the bytes of a table proof.
@@ -135,7 +134,7 @@ export function auditTableProof(
   bytes: Uint8Array,
   trust: Trust | null,
   options: StateAuditOptions = {},
-): TableAudit {
+): TableAuditOf<TaggedProof> {
   const findings: TableFinding[] = [];
   const report = <T>(
     check: TableFinding['check'],
@@ -215,12 +214,12 @@ export function recordOfEntry({
 }
 
 /** For example, "order 3 of 40 in version 812". A failed order is in no version. */
-export function orderText({ version, outcome }: TransitionRecord, order: ProvedOrder): string {
+export function orderText({ version, outcome }: TransitionRecord, order: TaggedOrder): string {
   const where = outcome.kind === 'done' ? `in version ${version + 1}` : `after version ${version}`;
   return `order ${order.place + 1} of ${order.count} ${where}`;
 }
 
-function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOfTable> {
+function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<TaggedProof> {
   mark('Z80');
   const other = fails(
     'AUDIT_TABLE',
@@ -239,10 +238,10 @@ function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<ProvedOf
 }
 
 function checkMessage(
-  { table, record, order }: Extract<ProvedOfTable, { kind: 'transition' }>,
+  { table, record, order }: Extract<TaggedProof, { kind: 'transition' }>,
   about: About<'outcome'>,
   trace: ProofTrace | undefined,
-): CheckOutcome<ProvedOfTable> {
+): CheckOutcome<TaggedProof> {
   mark('Z144');
   if (record.outcome.kind !== 'done' || order?.entry !== 'transact' || order.outcomes === null)
     return fails('AUDIT_OUTCOME', 'the order is not a successful order of transactions');
@@ -256,7 +255,7 @@ function isAboutHead(about: TableProof['about']): about is About<'row' | 'trieRo
   return isAboutRow(about) || about.kind === 'range';
 }
 
-function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<ProvedOfTable> {
+function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<TaggedProof> {
   if (about.kind === 'order' || about.kind === 'outcome') return checkOrder(entry);
   mark('Z51');
   const other = fails(
@@ -289,10 +288,10 @@ function checkEntry({ about }: TableProof, entry: ProvedEntry): CheckOutcome<Pro
 }
 
 function checkRows(
-  shown: Extract<ProvedOfTable, { kind: 'row' }>,
+  shown: Extract<TaggedProof, { kind: 'row' }>,
   about: About<'row' | 'trieRow' | 'range'>,
   trace: ProofTrace | undefined,
-): CheckOutcome<ProvedOfTable> {
+): CheckOutcome<TaggedProof> {
   if (about.kind !== 'range') return checkRow(shown, about, trace);
   const { table, head } = shown;
   const { value, ...outcome } = checkRange(head.root, about.range, about.witness, trace);
@@ -300,10 +299,10 @@ function checkRows(
 }
 
 function checkRow(
-  shown: Extract<ProvedOfTable, { kind: 'row' }>,
+  shown: Extract<TaggedProof, { kind: 'row' }>,
   about: About<'row' | 'trieRow'>,
   trace: ProofTrace | undefined,
-): CheckOutcome<ProvedOfTable> {
+): CheckOutcome<TaggedProof> {
   const { head } = shown;
   if (about.kind === 'row') {
     const { value, ...outcome } = checkPage(head, about, trace);
@@ -314,7 +313,7 @@ function checkRow(
 }
 
 /** The error bound of what a file proves. It starts over when a table is deleted and recreated. */
-export function tableTerms(shown: ProvedOfTable, rules: number, table = 'the table'): StateTerms {
+export function tableTerms(shown: TaggedProof, rules: number, table = 'the table'): StateTerms {
   if ('head' in shown) return headTerms(shown.head, rules, table);
   const { lossExponent, adversary } = shown.record;
   return { lossExponent, adversary, rules, subject: `any version since ${table} was last created` };

@@ -37,14 +37,14 @@ function releasedHead({ format: _, control, ...head }: TableHead): ProvedHead {
   return { ...head, ...(control && { control }) };
 }
 
-export function releasedProof(proved: tables.ProvedOfTable): ProvedOfTable {
+export function releasedProof(proved: tables.TaggedProof): ProvedOfTable {
   if ('head' in proved) return { ...proved, head: releasedHead(proved.head) };
   if (proved.order === undefined) return proved;
   const { size: _, entry: __, ...order } = proved.order;
   return { ...proved, order };
 }
 
-export function releasedRows(proved: rows.ProvedRows): ProvedRows {
+export function releasedRows(proved: rows.TaggedRows): ProvedRows {
   const { entry } = proved;
   return 'outcome' in entry ? proved : { ...proved, entry: releasedHead(entry) };
 }

@@ -25,7 +25,7 @@ import { type TableWork, unlessFailed } from '../../table/host.ts';
 import { type PageLimits, pageLimits } from '../../table/legacy/page.ts';
 import { runTransition, type TransitionResult } from '../../table/table.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
-import type { ProvedOrder } from './audit.ts';
+import type { TaggedOrder } from './audit.ts';
 
 export type TransitionEnd = TransitionResult | { readonly failure: TableFailure };
 
@@ -33,7 +33,7 @@ export type TransitionEnd = TransitionResult | { readonly failure: TableFailure 
 export type RecordedRun = {
   readonly table: Uint8Array;
   readonly record: TransitionRecord;
-  readonly order?: ProvedOrder | undefined;
+  readonly order?: TaggedOrder | undefined;
 };
 
 function needsLog({ record, order }: RecordedRun): boolean {

@@ -126,7 +126,7 @@ type ShownVersion<Head> = {
 export type RowsOfVersion<Head> = ShownVersion<Head> & {
   readonly rows: readonly { readonly key: string; readonly value: string | null }[];
 };
-export type ProvedRows = RowsOfVersion<TableHead>;
+export type TaggedRows = RowsOfVersion<TableHead>;
 
 export type RowsAuditOf<Proved> = {
   readonly findings: readonly TableFinding[];
@@ -144,7 +144,7 @@ export function auditRowsProof(
   bytes: Uint8Array,
   trust: Trust | null,
   options: StateAuditOptions = {},
-): RowsAuditOf<ProvedRows> {
+): RowsAuditOf<TaggedRows> {
   mark('Z90');
   const findings: TableFinding[] = [];
   const report = <T>(
@@ -182,7 +182,7 @@ export function auditRowsProof(
   };
 }
 
-export function rowsTerms({ entry }: Pick<ProvedRows, 'entry'>, { proof }: StateAudit): StateTerms {
+export function rowsTerms({ entry }: Pick<TaggedRows, 'entry'>, { proof }: StateAudit): StateTerms {
   const { lossExponent, adversary } = entry;
   const subject = 'any version since the table was last created';
   return { lossExponent, adversary, rules: proof!.final.version!, subject };
@@ -229,7 +229,7 @@ function checkRows(
   file: DecodedRowsProof,
   root: Uint8Array,
   trace: ProofTrace | undefined,
-): CheckOutcome<ProvedRows['rows']> {
+): CheckOutcome<TaggedRows['rows']> {
   switch (file.format) {
     case 2:
       return checkTrieRows(root, file.witness, file.keys, trace);

@@ -1,3 +1,4 @@
+/** Separates the exports that a user has joined into one file, for a restore. */
 import type { Streamed, TableRow } from '../../../verifier/tables/batch.ts';
 import { linesOfRows } from '../../../verifier/tables/input.ts';
 

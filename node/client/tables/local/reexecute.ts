@@ -4,7 +4,7 @@ import { joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid, type Cid } from '../../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
-import type { ProvedOrder } from '../../../../protocol/receipt/table/audit.ts';
+import type { TaggedOrder } from '../../../../protocol/receipt/table/audit.ts';
 import {
   type RecordedRun,
   rerunInput,
@@ -51,7 +51,7 @@ export async function reexecuteTransition(
   table: Uint8Array,
   record: TransitionRecord,
   rerun: TransitionRerun,
-  order?: ProvedOrder,
+  order?: TaggedOrder,
 ): Promise<CheckOutcome<true>> {
   const { outcome } = record;
   if (outcome.kind === 'failed' && !computedCodes.includes(outcome.failure.code))

@@ -1,3 +1,4 @@
+/** Finds the rows that differ between two versions of a table, or that an edit wrote. */
 import { parseJson } from '../../../../protocol/json.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { isConversion } from '../../../../protocol/table/encoding/change.ts';

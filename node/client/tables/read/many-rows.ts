@@ -4,8 +4,8 @@ import { parseJson } from '../../../../protocol/json.ts';
 import { isAboutRow, tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import {
   auditRowsProof,
-  type ProvedRows,
   provedKeyCountMax,
+  type TaggedRows,
 } from '../../../../protocol/receipt/table/rows-proof.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import type { Freshness } from '../../../api-schema/freshness.ts';
@@ -95,7 +95,7 @@ export async function proveRows<Value>(
   { trust, suite, trace }: Pick<TableSession, 'trust' | 'suite' | 'trace'>,
   { table, version, proofOf, states: [state, later] }: ProvableVersion<VersionRows>,
   keys: readonly string[],
-): Promise<ManyRows<Value> & { readonly proved: ProvedRows }> {
+): Promise<ManyRows<Value> & { readonly proved: TaggedRows }> {
   const proof = await proofOf({ state: state!, later: later ?? null, keys, tableVersion: version });
   const { proved, code, findings } = auditRowsProof(proof, trust, {
     suite,

@@ -15,8 +15,8 @@ import {
   auditTableProof,
   headOfEntry,
   headTerms,
-  type ProvedOfTable,
-  type ProvedOrder,
+  type TaggedOrder,
+  type TaggedProof,
 } from '../../../../protocol/receipt/table/audit.ts';
 import { tableAddress } from '../../../../protocol/table/encoding/change.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
@@ -61,7 +61,7 @@ export function namedTable(
   return tableAddress(network, owner, name);
 }
 
-type AuditedProof = ProvedOfTable & { readonly blockTimeMs: number };
+type AuditedProof = TaggedProof & { readonly blockTimeMs: number };
 
 /** Audits a proof that a node has sent about this table. */
 export function audited(session: ReadSession, table: Uint8Array, bytes: Uint8Array): AuditedProof {
@@ -86,7 +86,7 @@ export function auditedProof(
   return { ...proved, blockTimeMs: state!.proved!.timeMs };
 }
 
-function versionShownBy(proved: ProvedOfTable): number {
+function versionShownBy(proved: TaggedProof): number {
   if ('head' in proved) return proved.head.version;
   return proved.record.version + Number(proved.record.outcome.kind === 'done');
 }
@@ -146,7 +146,7 @@ export async function provedHead(session: TableSession, table: Uint8Array): Prom
 export type ProvedRecord = {
   readonly record: TransitionRecord;
   readonly receipt: Uint8Array;
-  readonly order?: ProvedOrder;
+  readonly order?: TaggedOrder;
 };
 export type AuditedOrder = Required<ProvedRecord> & { readonly blockTimeMs: number };
 
