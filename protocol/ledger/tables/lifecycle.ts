@@ -15,7 +15,7 @@ import { endGroup } from './order-outcomes.ts';
 import { countOwn, readyOrders, releaseOrders } from './order-queue.ts';
 import { groupWriter, isGroup, orderStore } from './order-store.ts';
 import { isOwner, useApprovals } from './owners.ts';
-import { advanceHead, newRun, type RunOutcome, type UnstagedRun, writeRecord } from './records.ts';
+import { advanceHead, newRun, type RunResult, type UnstagedRun, writeRecord } from './records.ts';
 import { type TableHead, type TableRun, type TransitionRequest, tableStore } from './store.ts';
 import { gatherTask, groupTask } from './task.ts';
 
@@ -114,7 +114,7 @@ export function goOn(ledger: TaskLedger, run: UnstagedRun, size: TableSize, task
 }
 
 /** Ends the current run. A job that it has already ordered keeps running, and its result is ignored. */
-export function endRun(ledger: TaskLedger, table: Uint8Array, outcome: RunOutcome): void {
+export function endRun(ledger: TaskLedger, table: Uint8Array, outcome: RunResult): void {
   const run = tableStore(ledger.cursor).run(table).existing();
   if (!isGroup(run)) endBatch(ledger, table, run, outcome);
   else if (outcome.kind === 'done' || !splitGroup(ledger, table, outcome.failure))
@@ -122,7 +122,7 @@ export function endRun(ledger: TaskLedger, table: Uint8Array, outcome: RunOutcom
   leaveRun(ledger, table);
 }
 
-function endBatch(ledger: TaskLedger, table: Uint8Array, run: TableRun, outcome: RunOutcome): void {
+function endBatch(ledger: TaskLedger, table: Uint8Array, run: TableRun, outcome: RunResult): void {
   writeRecord(ledger, table, run, outcome);
   if (outcome.kind !== 'done') return;
   const head = tableStore(ledger.cursor).head(table).existing();

@@ -28,7 +28,7 @@ import {
 import {
   advanceHead,
   nextRecord,
-  type RunOutcome,
+  type RunResult,
   type UnstagedRun,
   writeRecord,
 } from './records.ts';
@@ -178,7 +178,7 @@ export function endGroup(
   ledger: TaskLedger,
   table: Uint8Array,
   run: TableRun,
-  outcome: RunOutcome,
+  outcome: RunResult,
 ): void {
   mark('Z71');
   const store = orderStore(ledger.cursor, table);
@@ -202,7 +202,7 @@ export function endGroup(
   const shares = depositShares(group, orders, increase);
   // An order may have failed only because of an earlier one, which the failure of the group undoes.
   const isUndone = outcome.kind === 'failed' && outcome.failure.code !== noSuccessCode;
-  const endOf = (own: OrderResult | undefined): RunOutcome =>
+  const endOf = (own: OrderResult | undefined): RunResult =>
     own?.failure && !isUndone ? { kind: 'failed', failure: own.failure } : outcome;
   const records = orders.map((order, place) => {
     const own = result?.results[place];

@@ -16,7 +16,7 @@ import {
 export type UnstagedRun = Omit<TableRun, 'stage'>;
 
 /** How a run ends. A record keeps only the size of a new version, and the head also gets its patch. */
-export type RunOutcome =
+export type RunResult =
   | ({ readonly kind: 'done' } & TableOutcomeSize)
   | Extract<TransitionRecord['outcome'], { kind: 'failed' }>;
 
@@ -29,7 +29,7 @@ export function nextRecord(
   ledger: TaskLedger,
   table: Uint8Array,
   run: UnstagedRun,
-  outcome: RunOutcome,
+  outcome: RunResult,
 ): TransitionRecord {
   const head = tableStore(ledger.cursor).head(table).existing();
   const { owner, name, lossExponent, adversary, version, root, transitions: number } = head;
@@ -67,7 +67,7 @@ export function writeRecord(
   ledger: TaskLedger,
   table: Uint8Array,
   run: UnstagedRun,
-  outcome: RunOutcome,
+  outcome: RunResult,
 ): void {
   mark('Z45');
   const store = tableStore(ledger.cursor);
