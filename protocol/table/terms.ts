@@ -1,9 +1,10 @@
 /** The rules of a group that depend on which orders its terms allow. */
 import { mark } from '../assert.ts';
 import { minBigInt, total } from '../big-integers.ts';
-import type { GroupTerms } from './encoding/orders.ts';
+import { slowItemMsMax } from '../params.ts';
 import {
   type GroupResult,
+  type GroupTerms,
   largeGroupLimits,
   orderLimitsOf,
   type TableOrder,
@@ -18,6 +19,8 @@ export type GroupRules = {
   readonly readAllowance: (left: bigint) => bigint;
   /** The units of time that the deadlines of its job allow for these orders. */
   readonly timeUnits: (orders: readonly TableOrder[]) => number;
+  /** The time that they allow in all is capped at this. */
+  readonly slowItemMsMax: number;
   /** Whether the orders could have this result. Its encoding is wide enough for any rules. */
   readonly allowsResult: (result: GroupResult) => boolean;
 };
@@ -35,6 +38,7 @@ const largeGroupRules: GroupRules = {
     const most = largeGroupLimits.fuel + largeOrderLimits.fuel;
     return Number(minBigInt(declared, most) / timedFuel);
   },
+  slowItemMsMax,
   allowsResult: () => true,
 };
 

@@ -5,10 +5,9 @@ import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
 import { votesFor } from '../../lane/votes.ts';
-import { slowItemMsMax } from '../../params.ts';
-import type { GroupTerms } from '../../table/encoding/orders.ts';
 import {
   type GroupResult,
+  type GroupTerms,
   groupOrderCountMax,
   groupResultCodec,
   largeGroupLimits,
@@ -31,8 +30,7 @@ import { groupableOrders, inRotation, removeOrders } from './order-queue.ts';
 import { type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
 import { controlOf } from './owners.ts';
-import type { TableHead } from './store.ts';
-import { type TableRun, tableStore } from './store.ts';
+import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring, completeRun, tableHolders } from './storing.ts';
 import { allowedOrders } from './task.ts';
 
@@ -111,8 +109,8 @@ export function orderGroup(
     result: null,
     earners: [],
   });
-  const ordersMs = batchMs * groupRules[terms.allows].timeUnits(chosen);
-  const slowItemMs = Math.min(job.slowItemMs + ordersMs, slowItemMsMax);
+  const { timeUnits, slowItemMsMax } = groupRules[terms.allows];
+  const slowItemMs = Math.min(job.slowItemMs + batchMs * timeUnits(chosen), slowItemMsMax);
   cursor.events.push({ kind: 'group-job', table, job: jobId(job) });
   openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
 }

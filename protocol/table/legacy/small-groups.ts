@@ -22,6 +22,8 @@ export const smallGroupRules = {
   // A round reads its rows first, and counts their fuel even beyond the order's limit.
   readAllowance: (): bigint => fuelMax,
   timeUnits: (orders: readonly TableOrder[]): number => Math.floor(orders.length / timedOrderCount),
+  // If the time does not fit into a job's record, the job is not ordered.
+  slowItemMsMax: Infinity,
   allowsResult: ({ log, results }: GroupResult): boolean =>
     log.bytes <= logBytesMax.plain && results.every(isSmall),
 } as const;

@@ -449,6 +449,30 @@ describe('large orders', () => {
     expect(ends()).toEqual(['done', 'done']);
   });
 
+  test('rules 5 do not cap the deadline, so they order no group that needs more time', () => {
+    begin({}, { version: 5 });
+    world.forge = ({ kind }, value) =>
+      kind === 'gather'
+        ? gatheredCodec.encode({ ...gatheredCodec.decode(value), pages: pageCountMax } as Gathered)
+        : value;
+    world.apply(table, [['a', { cents: 1 }]], { isEdit: true });
+    // The pages take 8,442 ms, and 224 orders that wait behind a first one take another 1,750.
+    for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
+    world.step(order(1));
+    const backlog = Array.from({ length: 224 }, () => order(1));
+    for (let at = 0; at < 224; at += 56)
+      expect(world.step(...backlog.slice(at, at + 56)).filter(Boolean)).toEqual([]);
+    world.roles.clear();
+    world.forge = ({ kind }, value) =>
+      kind === 'group'
+        ? groupResultCodec.encode({ ...groupResultCodec.decode(value), pages: pageCountMax })
+        : value;
+    for (let block = 0; block < 100 && world.head(table).version === 1; block++) world.step();
+    world.step();
+    expect(cursor().open()).toEqual([]);
+    expect([world.head(table).version, world.orders(table).count().get()]).toEqual([2, 224]);
+  });
+
   test("a group takes at most 960 KiB, and a backlog delays another account's order by one group", () => {
     const full = { ...large, ...padded(largeOrderLimits.bytes) };
     for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
