@@ -5,16 +5,11 @@ import { basename } from 'node:path';
 import { hex } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
 import { formatOf } from '../../protocol/table/encoding/format.ts';
+import { type PageLimits, pageLimits } from '../../protocol/table/encoding/page.ts';
 import { messageFuelMax, patchOf, roundCountMax } from '../../protocol/table/encoding/rounds.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
-import {
-  emptyTableList,
-  type PageLimits,
-  pageLimits,
-  readPageList,
-  readPages,
-} from '../../protocol/table/legacy/page.ts';
+import { emptyTableList, readPageList, readPages } from '../../protocol/table/legacy/page.ts';
 import {
   bytesOfLines,
   canonicalText,

@@ -3,6 +3,7 @@ import type { Codec } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
 import type { TableFormat } from './encoding/format.ts';
 import type { GroupLog } from './encoding/orders.ts';
+import type { PageLimits } from './encoding/page.ts';
 import {
   callBaseFuel,
   type FailedPart,
@@ -14,7 +15,6 @@ import {
 import { tableFailure } from './failure.ts';
 import type { GroupRows } from './group-rows.ts';
 import { type TableWork, unlessFailed } from './host.ts';
-import type { PageLimits } from './legacy/page.ts';
 import type { GatherMeter } from './messages.ts';
 import { newPartTally, type PartTally } from './part.ts';
 import type { GroupTransactions } from './transact/order.ts';

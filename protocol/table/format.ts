@@ -1,10 +1,10 @@
 /** Chooses the rules of a table's format: format 2 (`trie/`), or format 1 (`legacy/`). */
 import type { TableFormat } from './encoding/format.ts';
+import type { PageLimits } from './encoding/page.ts';
 import type { Gathered, GatherInput, RoundInput } from './encoding/rounds.ts';
 import type { FormatRules, NumberedPart, SteppedLane } from './format-rules.ts';
 import { type TableWork, unlessFailed } from './host.ts';
 import { pagedRules } from './legacy/format.ts';
-import type { PageLimits } from './legacy/page.ts';
 import { byteFuel } from './limits.ts';
 import { trieRules } from './trie/format.ts';
 

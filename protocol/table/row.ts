@@ -4,8 +4,7 @@ import { mark } from '../assert.ts';
 import { utf8 } from '../bytes.ts';
 import { parseJson, textEnd } from '../json.ts';
 import type { Paced } from '../pace.ts';
-import type { TableFailure } from './failure.ts';
-import { TableFault, tableFailure } from './failure.ts';
+import { type TableFailure, TableFault, tableFailure } from './failure.ts';
 
 export const rowKeyBytesMax = 200;
 /** The limits of a row's value and of a message: size in bytes, and nesting depth. */
@@ -163,6 +162,22 @@ export function compareKeys(a: string, b: string): number {
   for (let at = 0; at < length; at++)
     if (a.charCodeAt(at) !== b.charCodeAt(at)) return a.codePointAt(at)! - b.codePointAt(at)!;
   return a.length - b.length;
+}
+
+/** The index of the first line, starting at `from`, whose key is not less than `key`. */
+export function placeOf(
+  keyAt: (index: number) => string,
+  key: string,
+  from: number,
+  count: number,
+): number {
+  let low = from;
+  let high = count;
+  // Try `from` first: when every row has a message, that is the line we want.
+  for (let middle = low; low < high; middle = (low + high) >> 1)
+    if (compareKeys(keyAt(middle), key) < 0) low = middle + 1;
+    else high = middle;
+  return low;
 }
 
 export function bytesOfLines(lines: readonly string[]): Uint8Array {

@@ -22,12 +22,12 @@
 
 import { gatherTermsOf } from './encoding/change.ts';
 import { formatOf } from './encoding/format.ts';
+import type { PageLimits } from './encoding/page.ts';
 import type { Gathered, GatherInput, RoundTerms } from './encoding/rounds.ts';
 import { outcomeSizeOf, roundTermsOf, type TableOutcomeSize } from './encoding/rounds.ts';
 import { type TableFailure, tableFailure } from './failure.ts';
 import { gather, stepParts } from './format.ts';
 import { blobsOf, type TableWork } from './host.ts';
-import type { PageLimits } from './legacy/page.ts';
 
 /** Everything that a transition depends on, apart from its program. */
 export type TransitionInput = Pick<GatherInput, 'root' | 'batch'> &

@@ -7,9 +7,10 @@ import { defaultLossExponent } from '../../node/base/defaults.ts';
 import { laneSubtasks } from '../../protocol/job/split.ts';
 import { turnLossExponent } from '../../protocol/ledger/tasks/task.ts';
 import { defaultAdversary, drawPlan } from '../../protocol/sampling/plan.ts';
+import { pageLimits } from '../../protocol/table/encoding/page.ts';
 import type { GatherInput } from '../../protocol/table/encoding/rounds.ts';
 import { gather, stepParts } from '../../protocol/table/format.ts';
-import { emptyTableList, pageLimits } from '../../protocol/table/legacy/page.ts';
+import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import { type BatchLine, interpret, rootOf, TableHost } from '../support/tables/model.ts';
 

@@ -3,7 +3,7 @@
 import { z } from '@hono/zod-openapi';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
-import { pageLimits } from '../../../protocol/table/legacy/page.ts';
+import { pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { offerBytesMax } from '../../../protocol/table/trie/pages.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';

@@ -9,9 +9,9 @@ import {
   groupLogCodec,
   orderBytesMax,
 } from '../../../protocol/table/encoding/orders.ts';
+import { pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../protocol/table/host.ts';
-import { pageLimits } from '../../../protocol/table/legacy/page.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';

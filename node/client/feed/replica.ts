@@ -1,7 +1,7 @@
 /** A follower's copy of a table, which can change its format from one version to the next. */
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { formatOf, type TableFormat } from '../../../protocol/table/encoding/format.ts';
-import type { TablePage } from '../../../protocol/table/legacy/page.ts';
+import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import { InvalidRow } from '../../../protocol/table/row.ts';
 import type { TrieView } from '../../../protocol/table/trie/view.ts';
 import { TableBlobs } from '../../program/local-table.ts';

@@ -7,7 +7,7 @@ import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headTerms } from '../../../protocol/receipt/table/audit.ts';
-import type { TablePage } from '../../../protocol/table/legacy/page.ts';
+import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';

@@ -11,9 +11,9 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { formatOf, type TableFormat } from '../../../protocol/table/encoding/format.ts';
+import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
-import type { TablePage } from '../../../protocol/table/legacy/page.ts';
-import { placeOf } from '../../../protocol/table/legacy/step.ts';
+import { placeOf } from '../../../protocol/table/row.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
 import type { WantedTrie } from '../tables/node-tables.ts';

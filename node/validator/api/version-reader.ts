@@ -1,6 +1,6 @@
 /** What the API reads of a version of a table. `table-trie.ts` and `legacy/table-list.ts` implement it. */
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import type { TablePage } from '../../../protocol/table/legacy/page.ts';
+import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 
 /** The pages of a version, in the order of their prefixes. In format 2, each is described only on demand. */
 export type IndexedPages = Pick<readonly TablePage[], 'length' | 'at'>;

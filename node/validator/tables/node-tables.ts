@@ -1,5 +1,5 @@
 /** What the rest of a node, such as its API, can ask about tables. */
-import type { TablePage } from '../../../protocol/table/legacy/page.ts';
+import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';

@@ -1,6 +1,6 @@
 /** Describes the pages of a table's version in either format, and reads them in order. */
 import type { TableFormat } from '../../../protocol/table/encoding/format.ts';
-import type { TablePage } from '../../../protocol/table/legacy/page.ts';
+import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 
 /** Number of pages that are fetched concurrently. */
 const aheadCount = 8;

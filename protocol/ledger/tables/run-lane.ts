@@ -3,12 +3,12 @@
 import { mark } from '../../assert.ts';
 import { minBigInt, total } from '../../big-integers.ts';
 import { type GroupLog, groupResultCodec } from '../../table/encoding/orders.ts';
+import type { PageLimits } from '../../table/encoding/page.ts';
 import { callBaseFuel, gatheredCodec } from '../../table/encoding/rounds.ts';
 import { gather, stepParts } from '../../table/format.ts';
 import { runGroup } from '../../table/group.ts';
 import type { TableWork } from '../../table/host.ts';
 import { unlessFailed } from '../../table/host.ts';
-import type { PageLimits } from '../../table/legacy/page.ts';
 import type { StateCursor } from '../state.ts';
 import type { GroupTask, TableTask } from '../tasks/store.ts';
 import { groupLogOf } from './order-store.ts';

@@ -4,7 +4,7 @@ import { type Codec, codec } from '../../codec/codec.ts';
 import { sizedText } from '../../codec/common.ts';
 import { bytesUpTo, type ShapeOf, struct, text, uint, union } from '../../codec/schema.ts';
 import { inclusionProof } from '../../merkle/list.ts';
-import { pageLimits } from '../../table/legacy/page.ts';
+import { pageLimits } from '../../table/encoding/page.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { type OrderOutcomes, outcomeLeaves } from '../../table/transact/outcomes.ts';
 import { frontVersion } from '../magic.ts';

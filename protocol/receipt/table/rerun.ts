@@ -18,11 +18,11 @@ import {
   orderLimitsOf,
   outcomesRootOf,
 } from '../../table/encoding/orders.ts';
+import { type PageLimits, pageLimits } from '../../table/encoding/page.ts';
 import { tableBytesMax } from '../../table/encoding/rounds.ts';
 import { type TableFailure, tableFailure } from '../../table/failure.ts';
 import { runGroup } from '../../table/group.ts';
 import { type TableWork, unlessFailed } from '../../table/host.ts';
-import { type PageLimits, pageLimits } from '../../table/legacy/page.ts';
 import { runTransition, type TransitionResult } from '../../table/table.ts';
 import { type CheckOutcome, fails, holds } from '../verdict.ts';
 import type { TaggedOrder } from './audit.ts';

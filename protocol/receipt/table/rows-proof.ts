@@ -11,8 +11,8 @@ import { type Codec, codec, tryDecode } from '../../codec/codec.ts';
 import { sizedText } from '../../codec/common.ts';
 import { bytesUpTo, list, nullable, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
 import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
+import { pageLimits } from '../../table/encoding/page.ts';
 import { countShape, pageCountMax } from '../../table/encoding/rounds.ts';
-import { pageLimits } from '../../table/legacy/page.ts';
 import { rowKeyBytesMax } from '../../table/row.ts';
 import { frontVersion } from '../magic.ts';
 import {

@@ -35,8 +35,8 @@ import {
   tableNameShape,
   tableTermFields,
 } from '../../table/encoding/change.ts';
+import { pageLimits } from '../../table/encoding/page.ts';
 import { cidShape, countShape, pageCountMax } from '../../table/encoding/rounds.ts';
-import { pageLimits } from '../../table/legacy/page.ts';
 import { keyText, rowKeyBytesMax } from '../../table/row.ts';
 import { grains, select, spanQuery } from '../../table/trie/view.ts';
 import { viewOfWitness, witnessRowCount } from '../../table/trie/witness.ts';

@@ -1,8 +1,10 @@
 /** The rules of format 1, behind the interface that all formats share. */
+
+import { pageLimits } from '../encoding/page.ts';
 import { type FormatRules, stepLane } from '../format-rules.ts';
 import { gatherPages } from './gather.ts';
 import { PageOverlay } from './overlay.ts';
-import { indexPages, pageLimits, readPageList } from './page.ts';
+import { indexPages, readPageList } from './page.ts';
 import { steppedCodec } from './rounds.ts';
 import { stepPagedPart } from './step.ts';
 

@@ -2,6 +2,7 @@
 
 import { mark } from '../../assert.ts';
 import { groupPaced, isDue, pause } from '../../pace.ts';
+import type { PageLimits, TablePage } from '../encoding/page.ts';
 import {
   type Gathered,
   type GatherInput,
@@ -24,15 +25,7 @@ import {
   tooLarge,
 } from '../messages.ts';
 import { InvalidRow, textAt } from '../row.ts';
-import {
-  indexPages,
-  joinPages,
-  type PageLimits,
-  planJoins,
-  readPageList,
-  type TablePage,
-  writePageList,
-} from './page.ts';
+import { indexPages, joinPages, planJoins, readPageList, writePageList } from './page.ts';
 import { type RoundPart, roundPartCodec, steppedCodec } from './rounds.ts';
 
 /** A message costs about as much work as this many bytes of a page. */

@@ -1,6 +1,7 @@
 /** Changes to the rows of a table that stay in memory, so that each page is read and written only once. */
 import { groupBy } from '../../group-by.ts';
 import { groupPaced, isDue, pause, sortedBy } from '../../pace.ts';
+import type { PageLimits, TablePage } from '../encoding/page.ts';
 import { listEntryCost, pageCountMax, type TableOutcomeSize } from '../encoding/rounds.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
@@ -8,19 +9,17 @@ import { pathOf } from '../holders.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel } from '../limits.ts';
 import { sum } from '../messages.ts';
-import { compareKeys, lineAt, type PageText, quoted, textAt } from '../row.ts';
+import { compareKeys, lineAt, type PageText, placeOf, quoted, textAt } from '../row.ts';
 import { replacePages } from './gather.ts';
 import {
   type DraftPage,
   joinPages,
-  type PageLimits,
   planJoins,
   readPageTexts,
-  type TablePage,
   writePageList,
   writePages,
 } from './page.ts';
-import { type PlacedRow, placeOf, withRows } from './step.ts';
+import { type PlacedRow, withRows } from './step.ts';
 
 /** `page` is an index into the page list. `value` includes the changes so far. */
 type OverlaidRow = PlacedRow & { readonly page: number };

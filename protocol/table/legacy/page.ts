@@ -1,12 +1,16 @@
-/** Pages: each holds the rows whose paths share a prefix. A table's rows alone determine its pages. */
+/** Reads, splits and joins the pages of a table of format 1. A table's rows alone determine its pages. */
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
-import { CodecError } from '../../codec/error.ts';
-import { fixedBytes, type Shape, type ShapeOf, struct, text, uint } from '../../codec/schema.ts';
 import { blobCid, listBlob, listBlobBytesMax, readListStretches } from '../../merkle/blob.ts';
 import { isDue, mapPaced, type Paced, pacedSteps, pause, unpaced } from '../../pace.ts';
-import { cidBytes } from '../../params.ts';
+import {
+  type PageLimits,
+  pageLimits,
+  pageShape,
+  pathBits,
+  type TablePage,
+} from '../encoding/page.ts';
 import { pathOf } from '../holders.ts';
 import { blobsOf, type TableWork } from '../host.ts';
 import { encodeLines } from '../lines.ts';
@@ -20,31 +24,6 @@ import {
   textAt,
 } from '../row.ts';
 
-/** The maximum size of a page. Tests use smaller limits. */
-export type PageLimits = { readonly rows: number; readonly bytes: number };
-export const pageLimits: PageLimits = { rows: 1_024, bytes: 65_536 };
-const pathBits = 256;
-
-const bitsShape = text(pathBits);
-const prefixShape: Shape<string> = {
-  form: { kind: 'text', max: pathBits },
-  write: bitsShape.write,
-  read: (wire, at) => {
-    const bits = bitsShape.read(wire, at);
-    if (/^[01]*$/.test(bits)) return bits;
-    throw new CodecError({ code: 'CODEC_SHAPE', at, expected: 'zeros and ones' });
-  },
-};
-
-export const pageShape = struct({
-  /** The first bits of the paths of its rows, as zeros and ones. */
-  prefix: prefixShape,
-  cid: fixedBytes(cidBytes),
-  rows: uint(pageLimits.rows),
-  bytes: uint(pageLimits.bytes),
-});
-/** An entry in the page list. The content id of that list is the table's root. */
-export type TablePage = ShapeOf<typeof pageShape>;
 export const pageCodec: Codec<TablePage> = codec('table page', 320, pageShape);
 
 const emptyPage: TablePage = { prefix: '', cid: blobCid(new Uint8Array(0)), rows: 0, bytes: 0 };

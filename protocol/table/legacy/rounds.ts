@@ -2,6 +2,7 @@
 import { type Codec, codec } from '../../codec/codec.ts';
 import { bytesUpTo, list, type ShapeOf, struct, union } from '../../codec/schema.ts';
 import { valueBytesMax } from '../../params.ts';
+import { pageShape } from '../encoding/page.ts';
 import {
   failedPartShape,
   pageCountMax,
@@ -10,7 +11,6 @@ import {
   partNumberShape,
   partOutputFields,
 } from '../encoding/rounds.ts';
-import { pageShape } from './page.ts';
 
 const partShape = list(
   struct({ page: pageShape, messages: bytesUpTo(partBytesMax) }),

@@ -4,20 +4,14 @@ import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import { isDue, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
+import type { PageLimits, TablePage } from '../encoding/page.ts';
 import { type PartOutput, partBytesMax, type RoundInput } from '../encoding/rounds.ts';
 import { blobsOf, type TableWork } from '../host.ts';
 import { decodeLines } from '../lines.ts';
 import { sortedBySender, withoutKey } from '../messages.ts';
 import { allowWork, checkSize, type PartTally, stepRows, writeOutput } from '../part.ts';
-import { compareKeys, lineAt, type PageText, quoted, textAt } from '../row.ts';
-import {
-  type DraftPage,
-  type PageLimits,
-  readPageTexts,
-  splitPage,
-  type TablePage,
-  writePages,
-} from './page.ts';
+import { compareKeys, lineAt, type PageText, placeOf, quoted, textAt } from '../row.ts';
+import { type DraftPage, readPageTexts, splitPage, writePages } from './page.ts';
 import { type RoundPart, roundPartCodec } from './rounds.ts';
 
 /** The number of pages held in memory at once. A call never includes rows from two such groups. */
@@ -103,22 +97,6 @@ function* addressedRows(
     if (isDue(name.length)) yield pause;
   }
   return rows;
-}
-
-/** The index of the first line, starting at `from`, whose key is not less than `key`. */
-export function placeOf(
-  keyAt: (index: number) => string,
-  key: string,
-  from: number,
-  count: number,
-): number {
-  let low = from;
-  let high = count;
-  // Try `from` first: when every row has a message, that is the line we want.
-  for (let middle = low; low < high; middle = (low + high) >> 1)
-    if (compareKeys(keyAt(middle), key) < 0) low = middle + 1;
-    else high = middle;
-  return low;
 }
 
 /** The pages that replace a page once its changed rows are written into it. */

@@ -21,12 +21,9 @@ import {
   devTrust,
   type Policy,
 } from '../../../protocol/receipt/trust/trust.ts';
+import { type PageLimits, pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { bucketOf, holdersOf } from '../../../protocol/table/holders.ts';
-import {
-  emptyTableList,
-  type PageLimits,
-  pageLimits,
-} from '../../../protocol/table/legacy/page.ts';
+import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import { fakeKeys } from '../../support/ledger/world.ts';

@@ -12,6 +12,7 @@ import {
   groupResultCodec,
   type TableOrder,
 } from '../../../protocol/table/encoding/orders.ts';
+import { pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { type Gathered, messageFuelMax, patchOf } from '../../../protocol/table/encoding/rounds.ts';
 import {
   partChangesCodec,
@@ -20,7 +21,7 @@ import {
 } from '../../../protocol/table/encoding/trie-rounds.ts';
 import { gather, stepParts } from '../../../protocol/table/format.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
-import { emptyTableList, pageLimits } from '../../../protocol/table/legacy/page.ts';
+import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { runTransition, type TransitionInput } from '../../../protocol/table/table.ts';
 import { TrieNode } from '../../../protocol/table/trie/node.ts';

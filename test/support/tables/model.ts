@@ -7,15 +7,10 @@ import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { StepReply } from '../../../protocol/execution/step.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import type { PageLimits, TablePage } from '../../../protocol/table/encoding/page.ts';
 import { patchOf, type TableOutcomeSize } from '../../../protocol/table/encoding/rounds.ts';
 import type { TableWork, TransactRequest, TrieRequest } from '../../../protocol/table/host.ts';
-import {
-  emptyTableList,
-  type PageLimits,
-  pageCodec,
-  pagesOfList,
-  type TablePage,
-} from '../../../protocol/table/legacy/page.ts';
+import { emptyTableList, pageCodec, pagesOfList } from '../../../protocol/table/legacy/page.ts';
 import type { TransactCall } from '../../../protocol/table/transact/message.ts';
 import { runSequence, type SequenceResult } from '../../../protocol/table/transact/sequence.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';

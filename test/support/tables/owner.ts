@@ -10,7 +10,8 @@ import { type TransitionRecord, tableStore } from '../../../protocol/ledger/tabl
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { type TableChange, tableAddress } from '../../../protocol/table/encoding/change.ts';
-import { pageLimits, pagesOfList, type TablePage } from '../../../protocol/table/legacy/page.ts';
+import { pageLimits, type TablePage } from '../../../protocol/table/encoding/page.ts';
+import { pagesOfList } from '../../../protocol/table/legacy/page.ts';
 import { signedTransfer } from '../ledger/transactions.ts';
 import { until } from '../until.ts';
 

@@ -43,10 +43,10 @@ import {
 } from '../../../protocol/table/encoding/change.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
+import type { PageLimits } from '../../../protocol/table/encoding/page.ts';
 import { gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
-import type { PageLimits } from '../../../protocol/table/legacy/page.ts';
 import { steppedCodec } from '../../../protocol/table/legacy/rounds.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { signedTransfer } from '../ledger/transactions.ts';

@@ -1,14 +1,13 @@
 /** A follower's copy of a table of format 1, in memory: fetches its pages, builds them, and compares them. */
 import { hex } from '../../../../protocol/bytes.ts';
+import { pageLimits, type TablePage } from '../../../../protocol/table/encoding/page.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
 import {
   joinPages,
-  pageLimits,
   pagesOfList,
   planJoins,
   splitPage,
-  type TablePage,
   writePageList,
   writePages,
 } from '../../../../protocol/table/legacy/page.ts';

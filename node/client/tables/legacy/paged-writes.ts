@@ -3,8 +3,8 @@
 import { hex } from '../../../../protocol/bytes.ts';
 import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
+import { pageLimits } from '../../../../protocol/table/encoding/page.ts';
 import { listEntryCost } from '../../../../protocol/table/encoding/rounds.ts';
-import { pageLimits } from '../../../../protocol/table/legacy/page.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { rulesOf } from '../../http/catch-up.ts';

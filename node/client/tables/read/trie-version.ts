@@ -3,8 +3,8 @@
 import { byteText } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { issueTrieRowsProof } from '../../../../protocol/receipt/table/rows-proof.ts';
+import type { TablePage } from '../../../../protocol/table/encoding/page.ts';
 import { patchOf } from '../../../../protocol/table/encoding/rounds.ts';
-import type { TablePage } from '../../../../protocol/table/legacy/page.ts';
 import { quoted, textAt } from '../../../../protocol/table/row.ts';
 import { valueOfLine } from '../../../../protocol/table/trie/overlay.ts';
 import {

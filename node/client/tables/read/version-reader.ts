@@ -3,8 +3,8 @@
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { RowsProof } from '../../../../protocol/receipt/table/rows-proof.ts';
 import type { RequestedRows } from '../../../../protocol/receipt/table/statement.ts';
+import type { TablePage } from '../../../../protocol/table/encoding/page.ts';
 import type { TableOutcomeSize } from '../../../../protocol/table/encoding/rounds.ts';
-import type { TablePage } from '../../../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import type { MemoryTableHost, TableBlobs } from '../../../program/local-table.ts';
 import type { TableLayout } from '../../../verifier/tables/pages.ts';

@@ -12,6 +12,7 @@ import {
 } from '../../../../protocol/merkle/tree.ts';
 import type { Paced } from '../../../../protocol/pace.ts';
 import { issueRowProof } from '../../../../protocol/receipt/table/legacy/issue.ts';
+import type { TablePage } from '../../../../protocol/table/encoding/page.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
 import {
   decodePageList,
@@ -19,7 +20,6 @@ import {
   indexPages,
   pageCodec,
   rowInPage,
-  type TablePage,
 } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { runInSlices } from '../../../base/async.ts';

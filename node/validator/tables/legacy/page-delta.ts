@@ -4,7 +4,7 @@
  * A delta is a series of instructions. Each has three big-endian 16-bit numbers: an offset in the base,
  * the number of bytes to copy from there, and the number of new bytes, which follow the numbers.
  */
-import { pageLimits } from '../../../../protocol/table/legacy/page.ts';
+import { pageLimits } from '../../../../protocol/table/encoding/page.ts';
 
 const headerBytes = 6;
 const lengthMax = 0xffff;

@@ -3,12 +3,9 @@ import { type Hex, hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { listBlobBytesMax, readListStretches } from '../../../../protocol/merkle/blob.ts';
 import { type Resumable, stretchHashCount } from '../../../../protocol/steps.ts';
+import type { TablePage } from '../../../../protocol/table/encoding/page.ts';
 import { bucketOf } from '../../../../protocol/table/holders.ts';
-import {
-  emptyTableList,
-  pageCodec,
-  type TablePage,
-} from '../../../../protocol/table/legacy/page.ts';
+import { emptyTableList, pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { runInSlices } from '../../../base/async.ts';
 import { leaseName } from '../shelf/leases.ts';
 import type { PageBases } from '../shelf/requests.ts';

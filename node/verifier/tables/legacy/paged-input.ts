@@ -1,9 +1,9 @@
 /** The pages of a version in format 1, from the list in a side file or from the rows of an export. */
 
 import { listBlob, verifyListBlob } from '../../../../protocol/merkle/blob.ts';
+import { pageLimits } from '../../../../protocol/table/encoding/page.ts';
 import {
   pageCodec,
-  pageLimits,
   pagesOfList,
   splitPage,
   writePages,

@@ -1,8 +1,9 @@
 /** Makes the proofs of rows for a table of format 1. */
 
 import { inclusionProof } from '../../../merkle/list.ts';
+import type { TablePage } from '../../../table/encoding/page.ts';
 import { pathOf } from '../../../table/holders.ts';
-import { pageCodec, pageFinder, type TablePage } from '../../../table/legacy/page.ts';
+import { pageCodec, pageFinder } from '../../../table/legacy/page.ts';
 import { proofVersions, tableProofCodec, tableProofMagic } from '../proof.ts';
 import { type RowsProof, rowsProofCodec, rowsProofVersion } from '../rows-proof.ts';
 

@@ -6,15 +6,10 @@ import { bytesUpTo, type ShapeOf, struct, uint } from '../../../codec/schema.ts'
 import type { TableHead } from '../../../ledger/tables/store.ts';
 import { blobCid, cidDigest, isCid } from '../../../merkle/blob.ts';
 import { listProofShape, verifyInclusion } from '../../../merkle/list.ts';
+import { pageLimits, pageShape } from '../../../table/encoding/page.ts';
 import { pageCountMax } from '../../../table/encoding/rounds.ts';
 import { pathOf } from '../../../table/holders.ts';
-import {
-  isUnder,
-  pageCodec,
-  pageLimits,
-  pageShape,
-  rowInPage,
-} from '../../../table/legacy/page.ts';
+import { isUnder, pageCodec, rowInPage } from '../../../table/legacy/page.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../../table/row.ts';
 import { type ProofTrace, traceHashes } from '../../trace.ts';
 import { type CheckOutcome, fails, holds } from '../../verdict.ts';
