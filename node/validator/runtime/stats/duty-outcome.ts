@@ -15,7 +15,6 @@ import { endedLanes } from '../../../../protocol/ledger/jobs/end.ts';
 import { paidSlots } from '../../../../protocol/ledger/jobs/jobs.ts';
 import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import {
-  type DutyRow,
   type DutyStatus,
   dutyRowOf,
   earnedText,
@@ -47,8 +46,16 @@ function observed(at: LaneOfJob, lane: LaneState): ObservedLane {
     verdicts: (parameters) => slotVerdicts(lane, rulesOf(parameters)),
     isOverdue: (slot) => missedDeadline(lane, slot),
     paidSlots: (parameters) => paidSlots(lane, rulesOf(parameters)),
-    dutyRows: (parameters, seat, paid) =>
-      dutyRows({ ...at, lane, paid }, rulesOf(parameters), seat),
+    dutyRows: (parameters, seat, paid) => {
+      const of = { ...at, lane, paid };
+      const rules = rulesOf(parameters);
+      const verdicts = slotVerdicts(lane, rules);
+      return lane.slots.flatMap((slot, index) =>
+        slot.seat === seat
+          ? [dutyRowOf(of, slot, statusOf(of, slot, verdicts[index]!), payText(of, slot, rules))]
+          : [],
+      );
+    },
   };
 }
 
@@ -61,16 +68,6 @@ function missedDeadline({ waves, log }: LaneState, { seat, wave }: ObservedSlot)
     (one) => one.seat === seat && one.wave === wave && one.height <= closed,
   );
   return !inTime.some(({ kind }) => kind === due || kind === 'abstain');
-}
-
-function dutyRows(at: LaneAt, rules: LaneRules, seat: number): readonly DutyRow[] {
-  const { lane } = at;
-  const verdicts = slotVerdicts(lane, rules);
-  return lane.slots.flatMap((slot, index) =>
-    slot.seat === seat
-      ? [dutyRowOf(at, slot, statusOf(at, slot, verdicts[index]!), payText(at, slot, rules))]
-      : [],
-  );
 }
 
 function statusOf({ lane, record }: LaneAt, slot: Slot, verdict: SlotVerdict): DutyStatus {

@@ -17,7 +17,6 @@ import {
   paidLegacySlots,
 } from '../../../../../protocol/ledger/legacy/jobs.ts';
 import {
-  type DutyRow,
   type DutyStatus,
   dutyRowOf,
   earnedText,
@@ -48,18 +47,13 @@ function observed(at: LaneOfJob, lane: LegacyLane): ObservedLane {
     verdicts: () => slots.map((slot) => legacySlotVerdict(slot, accepted)),
     isOverdue: () => false,
     paidSlots: () => paidLegacySlots(lane),
-    dutyRows: (parameters, seat, paid) => dutyRows({ ...at, lane, paid }, parameters, seat),
+    dutyRows: (parameters, seat, paid) => {
+      const of = { ...at, lane, paid };
+      return slots
+        .filter((slot) => slot.seat === seat)
+        .map((slot) => dutyRowOf(of, slot, statusOf(of, slot), payText(of, slot, parameters)));
+    },
   };
-}
-
-function dutyRows(
-  at: LegacyLaneAt,
-  parameters: NetworkParameters,
-  seat: number,
-): readonly DutyRow[] {
-  return at.lane.slots
-    .filter((slot) => slot.seat === seat)
-    .map((slot) => dutyRowOf(at, slot, statusOf(at, slot), payText(at, slot, parameters)));
 }
 
 function statusOf(at: LegacyLaneAt, slot: LegacySlot): DutyStatus {
