@@ -249,12 +249,7 @@ export type LaneWait = {
 };
 
 /** Lanes that wait for the same thing until the same time. */
-type Wait = {
-  readonly phase: LanePhase;
-  readonly lanes: readonly number[];
-  readonly seats: readonly number[];
-  readonly untilMs: number | null;
-};
+type Wait = LaneWait & { readonly lanes: readonly number[] };
 
 const phaseWords: Readonly<Record<Exclude<LanePhase, 'closed'>, string>> = {
   committing: 'commits',
@@ -271,9 +266,9 @@ function waitsOf(lanes: readonly LaneWait[]): readonly Wait[] {
   for (const [lane, { phase, awaited, untilMs }] of lanes.entries()) {
     if (phase === 'closed') continue;
     const key = `${phase}/${untilMs}`;
-    const known = waits.get(key) ?? { phase, lanes: [], seats: [], untilMs };
-    const seats = [...new Set([...known.seats, ...awaited])].sort((a, b) => a - b);
-    waits.set(key, { phase, untilMs, seats, lanes: [...known.lanes, lane] });
+    const known = waits.get(key) ?? { phase, lanes: [], awaited: [], untilMs };
+    const seats = [...new Set([...known.awaited, ...awaited])].sort((a, b) => a - b);
+    waits.set(key, { phase, untilMs, awaited: seats, lanes: [...known.lanes, lane] });
   }
   return [...waits.values()];
 }
@@ -290,11 +285,7 @@ export function awaitedText(
   if (job.state === 'ordered') return 'the beacon of the next block';
   // Omit the deadline: it is in chain time, which may be far behind the reader's clock.
   const timeless = job.lanes.map((lane) => ({ ...lane, untilMs: null }));
-  const waits = waitsOf(timeless).map(({ phase, seats }) => {
-    if (phase === 'closed' || phase === 'drawing') return phaseWords.drawing;
-    if (seats.length === 0) return `the end of the ${phaseWords[phase]}`;
-    return `${phaseWords[phase]} of ${seatsText(seats)}`;
-  });
+  const waits = waitsOf(timeless).map(phaseText);
   return waits.length === 0 ? null : waits.join('; ');
 }
 
@@ -302,7 +293,7 @@ export function awaitedText(
  * Like {@link awaitedText}, but as one sentence with lanes and full timestamps.
  * @param chainMs - Time of the final block; deadlines before it are shown as passed.
  */
-export function awaitsSentence(job: ProvisionalJob, chainMs: number): string | null {
+function awaitsSentence(job: ProvisionalJob, chainMs: number): string | null {
   const waits = waitsOf(job.lanes);
   if (waits.length === 0) return null;
   const named = waits.slice(0, waitsNamedMax).map((wait) => waitText(wait, job, chainMs));
@@ -311,19 +302,18 @@ export function awaitsSentence(job: ProvisionalJob, chainMs: number): string | n
   return `Awaits ${text}.`;
 }
 
-function waitText(
-  { phase, lanes, seats, untilMs }: Wait,
-  job: ProvisionalJob,
-  chainMs: number,
-): string {
+function phaseText({ phase, awaited }: LaneWait): string {
+  if (phase === 'closed' || phase === 'drawing') return phaseWords.drawing;
+  if (awaited.length === 0) return `the end of the ${phaseWords[phase]}`;
+  return `${phaseWords[phase]} of ${seatsText(awaited)}`;
+}
+
+function waitText(wait: Wait, job: ProvisionalJob, chainMs: number): string {
+  const { phase, lanes, untilMs } = wait;
   const where = `in ${lanes.length === 1 ? 'lane' : 'lanes'} ${lanesText(lanes)}`;
-  if (phase === 'closed' || phase === 'drawing')
+  if (phase === 'drawing')
     return `the draw of more seats ${where}, by the beacon of the next block`;
-  const what =
-    seats.length === 0
-      ? `the end of the ${phaseWords[phase]}`
-      : `${phaseWords[phase]} of ${seatsText(seats)}`;
-  return `${what} ${where}${untilText(untilMs, job, chainMs)}`;
+  return `${phaseText(wait)} ${where}${untilText(untilMs, job, chainMs)}`;
 }
 
 function lanesText(lanes: readonly number[]): string {

@@ -61,11 +61,12 @@ export function jobRoutes(
   ];
 }
 
+function malformed(at: string, expected: string, options?: ErrorOptions): never {
+  throw new ApiServerError({ code: 'API_MALFORMED', at, expected }, options);
+}
+
 function lastEvent({ headers }: Request): LastEvent {
-  const heard = readEventId(headers.get('last-event-id') ?? '');
-  if (heard === null)
-    throw new ApiServerError({ code: 'API_MALFORMED', at: 'Last-Event-ID', expected: 'a height' });
-  return heard;
+  return readEventId(headers.get('last-event-id') ?? '') ?? malformed('Last-Event-ID', 'a height');
 }
 
 function submitRoute({ node, log }: ApiParts, backlog: Backlog): Route {
@@ -103,10 +104,8 @@ function submitRoute({ node, log }: ApiParts, backlog: Backlog): Route {
 
 function idempotencyKey({ headers }: Request): string | null {
   const key = headers.get('idempotency-key');
-  if (key !== null && !/^[!-~]{1,255}$/.test(key)) {
-    const expected = 'one word of at most 255 printable characters';
-    throw new ApiServerError({ code: 'API_MALFORMED', at: 'Idempotency-Key', expected });
-  }
+  if (key !== null && !/^[!-~]{1,255}$/.test(key))
+    malformed('Idempotency-Key', 'one word of at most 255 printable characters');
   return key;
 }
 
@@ -115,18 +114,15 @@ function nameGiven({ headers }: Request): string | null {
   if (given === null) return null;
   const name = isEncoded(given) ? decodeURIComponent(given) : '';
   if (name !== '' && name === plainText(name, jobNameMax)) return name;
-  const expected = `a line of 1 to ${jobNameMax} characters, percent-encoded`;
-  throw new ApiServerError({ code: 'API_MALFORMED', at: 'Job-Name', expected });
+  return malformed('Job-Name', `a line of 1 to ${jobNameMax} characters, percent-encoded`);
 }
 
 async function placesGiven({ headers }: Request, { blobs }: ApiParts['node']): Promise<Cid | null> {
   const given = headers.get('job-places');
   if (given === null) return null;
   const cid = parseCid(given);
-  if (cid === null || cidCodec(cid) !== listCodec) {
-    const expected = 'the content id of a list';
-    throw new ApiServerError({ code: 'API_MALFORMED', at: 'Job-Places', expected });
-  }
+  if (cid === null || cidCodec(cid) !== listCodec)
+    malformed('Job-Places', 'the content id of a list');
   if (await blobs.has(cid)) return cid;
   throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid: given });
 }
@@ -166,8 +162,7 @@ function listRoute({ node }: ApiParts): Route {
 /** The function that returned a cursor also validates it. @throws ApiServerError API_MALFORMED */
 export function badCursor(cause: unknown): never {
   if (!(cause instanceof RangeError)) throw cause;
-  const expected = 'a cursor from the previous page';
-  throw new ApiServerError({ code: 'API_MALFORMED', at: 'query cursor', expected }, { cause });
+  return malformed('query cursor', 'a cursor from the previous page', { cause });
 }
 
 function showRoute({ node }: ApiParts): Route {

@@ -3,7 +3,6 @@
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { tableTaskOf } from '../../../protocol/ledger/tasks/store.ts';
 import { type DrawnStatus, type JobLanesView, stepOfTask } from '../../api-schema/lane-views.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
@@ -13,10 +12,10 @@ import { observeRunningLanes } from '../runtime/stats/lane-kinds.ts';
 import type { ObservedLane } from '../runtime/stats/observed-lane.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
-import { ApiServerError } from './error.ts';
 import { unknownJob } from './job-view.ts';
 import { requireReceiptState } from './results.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
+import { tableAt } from './table-pages.ts';
 
 /** Maximum number of proofs in progress. Each reads the blocks of its job. */
 const proofCountMax = 8;
@@ -51,13 +50,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
       }),
     ),
     route(routes.tableJobs, async ({ params, query }) => {
-      const table = unhex(params.address)!;
-      const store = tableStore(new StateCursor(node.state().final.map));
-      if (store.head(table).get() === null)
-        throw new ApiServerError({
-          code: 'API_TABLE_UNKNOWN',
-          what: `no table at ${params.address}`,
-        });
+      const { store, table } = tableAt(node, params.address);
       const { sinceMs = store.run(table).get()?.timeMs, beforeHeight = Infinity } = query;
       const ids =
         sinceMs === undefined ? [] : await node.tableJobs(table, { sinceMs, beforeHeight });

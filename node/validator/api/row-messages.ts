@@ -1,14 +1,12 @@
 /** Searches the journal, backward, for the transitions whose input may have a message for one row. */
-import { transitionCodec } from '../../../protocol/ledger/tables/store.ts';
 import { isDue, type Paced, pause } from '../../../protocol/pace.ts';
-import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
-import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import {
   type RowMessagesView,
   rowChangeCountMax,
   searchedInputBytesMax,
 } from '../../api-schema/routes/tables.ts';
 import { runInSlices } from '../../base/async.ts';
+import { recordOfReceipt } from '../tables/journal/journal.ts';
 import type { NodeTables } from '../tables/node-tables.ts';
 import { type RowSearch, searchLimits } from './row-changes.ts';
 
@@ -40,8 +38,7 @@ export async function searchRowMessages(
     signal.throwIfAborted();
     const receipt = await journal.receiptBefore(table, found.reached);
     if (receipt === null) return { ...found, end: 'expiry' };
-    const { value } = stateProofCodec.decode(tableProofCodec.decode(receipt).state);
-    const { number, outcome, batch, each, endedHeight } = transitionCodec.decode(value!);
+    const { number, outcome, batch, each, endedHeight } = recordOfReceipt(receipt);
     found.missing += found.reached - 1 - number;
     // No transition completes in the block that creates its table.
     if (endedHeight <= head.createdHeight) break;

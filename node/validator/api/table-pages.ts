@@ -9,7 +9,6 @@ import {
   tableStore,
   transitionCountMax,
 } from '../../../protocol/ledger/tables/store.ts';
-import { programBytesMax } from '../../../protocol/params.ts';
 import { formatOf, type TableFormat } from '../../../protocol/table/encoding/format.ts';
 import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
@@ -24,7 +23,7 @@ import { listVersionReader, type RouteFetch } from './legacy/table-list.ts';
 import { resumableWork } from './resumable.ts';
 import { provided, trieVersionReader } from './table-trie.ts';
 import { workView } from './table-work-view.ts';
-import type { IndexedPages, VersionReader } from './version-reader.ts';
+import type { IndexedPages, TableVersion, VersionReader } from './version-reader.ts';
 
 /** Whether a version has a page with the same prefix and rows. */
 export function hasPage(pages: IndexedPages, { prefix, cid }: TablePage): boolean {
@@ -105,8 +104,6 @@ export function tableReader({ tables }: ApiParts['node']) {
     if (bytes !== null) return bytes;
     throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(cid) });
   };
-  const read = (table: Uint8Array, cid: Uint8Array, bytesMax: number, signal: AbortSignal) =>
-    fetch(cid, signal, (stop) => tables.read(table, { cid, bytesMax }, stop));
   const readers = {
     1: listVersionReader(tables, fetch),
     2: trieVersionReader(tables),
@@ -117,20 +114,25 @@ export function tableReader({ tables }: ApiParts['node']) {
       requireFormat(asked, 2);
       return provided(asked, tables.witness(asked, signal));
     },
-    list: async (table: Uint8Array, root: Uint8Array, signal: AbortSignal) => {
-      requireFormat({ root }, 1);
-      return readers[1].list(table, root, signal);
+    list: async (version: TableVersion, signal: AbortSignal) => {
+      requireFormat(version, 1);
+      return readers[1].list(version, signal);
     },
-    program: (table: Uint8Array, cid: Uint8Array, signal: AbortSignal) =>
-      read(table, cid, programBytesMax, signal),
-    /** Refusals, a batch or a log. */
-    blob: async (table: Uint8Array, cid: Uint8Array | null, signal: AbortSignal) =>
-      cid === null ? new Uint8Array(0) : read(table, cid, roundBytesMax, signal),
+    /** Refusals, a batch, a log or a program. */
+    blob: async (
+      table: Uint8Array,
+      cid: Uint8Array | null,
+      signal: AbortSignal,
+      bytesMax = roundBytesMax,
+    ) =>
+      cid === null
+        ? new Uint8Array(0)
+        : fetch(cid, signal, (stop) => tables.read(table, { cid, bytesMax }, stop)),
   };
 }
 
 /** For a route that only one format has. */
-function requireFormat(version: { readonly root: Uint8Array }, wanted: TableFormat): void {
+function requireFormat(version: TableVersion, wanted: TableFormat): void {
   const format = formatOf(version);
   if (format !== wanted) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format });
 }

@@ -23,7 +23,7 @@ import { cidView } from '../../api-schema/table-views.ts';
 import { runInSlices, turns, withTimeout } from '../../base/async.ts';
 import type { NodeTables, WantedTrie } from '../tables/node-tables.ts';
 import { ApiServerError } from './error.ts';
-import type { IndexedPages, VersionReader } from './version-reader.ts';
+import type { IndexedPages, TableVersion, VersionReader } from './version-reader.ts';
 
 const outlineCountMax = 8;
 const sampledKeyCount = 256;
@@ -38,10 +38,7 @@ function pagesOfStubs(stubs: readonly TrieNode[]): IndexedPages {
 }
 
 /** Rejects unless the work finds something in time. */
-export async function provided<T>(
-  { root }: Pick<WantedTrie, 'root'>,
-  work: Promise<T | null>,
-): Promise<T> {
+export async function provided<T>({ root }: TableVersion, work: Promise<T | null>): Promise<T> {
   const found = await withTimeout(work, workMsMax, () => {
     throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'fetching the rows' });
   });
@@ -55,11 +52,7 @@ export function trieVersionReader(tables: NodeTables): VersionReader {
   const listings = turns();
   const trie = (asked: WantedTrie, signal: AbortSignal): Promise<TrieView> =>
     provided(asked, tables.openTrie(asked, signal));
-  const outline = async (
-    table: Uint8Array,
-    root: Uint8Array,
-    signal: AbortSignal,
-  ): Promise<IndexedPages | null> => {
+  const outline = async ({ table, root }: TableVersion, signal: AbortSignal) => {
     const known = outlines.get(hex(root));
     if (known !== undefined || signal.aborted) return known ?? null;
     const view = await tables.openTrie({ table, root, queries: [outlineQuery] }, signal);
@@ -68,14 +61,14 @@ export function trieVersionReader(tables: NodeTables): VersionReader {
     return pages;
   };
   return {
-    pages: async (table, root, signal) =>
-      outlines.get(hex(root)) ??
+    pages: async (version, signal) =>
+      outlines.get(hex(version.root)) ??
       provided(
-        { root },
-        listings.exclusive(hex(table), () => outline(table, root, signal)),
+        version,
+        listings.exclusive(hex(version.table), () => outline(version, signal)),
       ),
-    page: async (table, root, page, signal) =>
-      linesOfPage(await trie({ table, root, queries: [pageQuery(page)] }, signal), page),
+    page: async (version, page, signal) =>
+      linesOfPage(await trie({ ...version, queries: [pageQuery(page)] }, signal), page),
     row: async ({ table, head, key }, signal) => {
       const { root } = head;
       const path = triePathOf(key, separatorOf(head));

@@ -9,16 +9,25 @@ import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { hasPage, rootOfVersion, type TableReader, tableAt, unknown } from './table-pages.ts';
+import type { TableVersion } from './version-reader.ts';
 
 /** Timeout in milliseconds for the previous version's list, which only serves to mark changed pages. */
 const comparisonMsMax = 2_000;
 /** Maximum concurrent requests for witnesses. Each buffers its body and its answer. */
 const witnessCountMax = 128;
 
+type VersionParams = ParamsOf<typeof routes.tablePages>;
+
+function versionAt(node: ApiParts['node'], { address, version }: VersionParams): TableVersion {
+  const { store, table, head } = tableAt(node, address);
+  const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
+  return { table, root };
+}
+
 export function versionRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
   /** Adds the likely reason to the error for a missing part of an earlier version. */
   const explain =
-    ({ address, version }: ParamsOf<typeof routes.tablePages>) =>
+    ({ address, version }: VersionParams) =>
     (error: unknown): never => {
       if (!(error instanceof ApiServerError) || error.detail.code !== 'API_TABLE_UNAVAILABLE')
         throw error;
@@ -30,25 +39,21 @@ export function versionRoutes({ node }: ApiParts, reader: TableReader): readonly
         : 'holders keep earlier versions for a day, or less if they run out of space';
       throw new ApiServerError({ ...error.detail, note });
     };
-  const rootOf = ({ address, version }: ParamsOf<typeof routes.tablePages>) => {
-    const { store, table, head } = tableAt(node, address);
-    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
-    return { table, root };
-  };
-  const pagesOf = async (params: ParamsOf<typeof routes.tablePages>, signal: AbortSignal) => {
-    const { table, root } = rootOf(params);
-    return reader.of({ root }).pages(table, root, signal).catch(explain(params));
+  const pagesOf = async (params: VersionParams, signal: AbortSignal) => {
+    const version = versionAt(node, params);
+    return reader.of(version).pages(version, signal).catch(explain(params));
   };
   const witnessSlots = placesByCaller(witnessCountMax, 'requests for witnesses');
   return [
     route(routes.tablePageList, async ({ params, request }) => {
-      const { table, root } = rootOf(params);
-      const list = await reader.list(table, root, request.signal).catch(explain(params));
+      const list = await reader
+        .list(versionAt(node, params), request.signal)
+        .catch(explain(params));
       return bytesResponse(list.bytes, cborType);
     }),
     route(routes.tableWitness, ({ params, body, request }) =>
       witnessSlots(request)(async () => {
-        const version = rootOf(params);
+        const version = versionAt(node, params);
         const bytes = await body();
         if (isSliceOver()) await nextSlice();
         const asked = { ...version, queries: queriesCodec.decode(bytes) };
@@ -78,13 +83,10 @@ export function versionRoutes({ node }: ApiParts, reader: TableReader): readonly
       },
     ),
     route(routes.tablePage, async ({ params, request: { signal } }) => {
-      const { table, root } = rootOf(params);
+      const version = versionAt(node, params);
       const pages = await pagesOf(params, signal);
       const page = pages.at(params.index) ?? unknown(`no page ${params.index}`);
-      const bytes = await reader
-        .of({ root })
-        .page(table, root, page, signal)
-        .catch(explain(params));
+      const bytes = await reader.of(version).page(version, page, signal).catch(explain(params));
       return bytesResponse(bytes, bytesType);
     }),
   ];
@@ -96,16 +98,15 @@ const restoreCountMax = { lists: 2, pages: 16 };
 export function restoreRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
   const listSlots = places(restoreCountMax.lists, 'uploads of lists');
   const pageSlots = places(restoreCountMax.pages, 'uploads of pages');
-  const versionAt = ({ address, version }: ParamsOf<typeof routes.restoreTableList>) => {
-    const { store, table, head } = tableAt(node, address);
-    if (head.isDeleted) unknown(`no table at ${address}: it was deleted`);
-    const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
-    return { table, root };
+  const restorable = (params: VersionParams): TableVersion => {
+    const { address } = params;
+    if (tableAt(node, address).head.isDeleted) unknown(`no table at ${address}: it was deleted`);
+    return versionAt(node, params);
   };
   return [
     route(routes.restoreTableList, ({ params, body, request: { signal } }) =>
       listSlots(async () => {
-        const { table, root } = versionAt(params);
+        const { table, root } = restorable(params);
         const offered = { cid: root, prefix: null, bytes: await body() };
         return json({ state: await node.tables.offer(table, offered, signal) });
       }),
@@ -113,15 +114,15 @@ export function restoreRoutes({ node }: ApiParts, reader: TableReader): readonly
     route(routes.restoreTableWitness, ({ params, body, request: { signal } }) =>
       pageSlots(async () => {
         const witness = await body();
-        const offered = { ...versionAt(params), witness };
+        const offered = { ...restorable(params), witness };
         return json({ state: await node.tables.offerWitness(offered, signal) });
       }),
     ),
     route(routes.restoreTablePage, ({ params, body, request: { signal } }) =>
       pageSlots(async () => {
         const bytes = await body();
-        const { table, root } = versionAt(params);
-        const { pages } = await reader.list(table, root, signal);
+        const { table, root } = restorable(params);
+        const { pages } = await reader.list({ table, root }, signal);
         const { cid, prefix, rows } = pages[params.index] ?? unknown(`no page ${params.index}`);
         if (rows === 0) return json({ state: 'available' });
         return json({ state: await node.tables.offer(table, { cid, prefix, bytes }, signal) });

@@ -1,5 +1,6 @@
 /** The part of a table's status that shows its running and waiting batches and orders. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { laneSubtasks } from '../../../protocol/job/split.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import type { StateCursor } from '../../../protocol/ledger/state.ts';
 import { queuedOrders } from '../../../protocol/ledger/tables/order-queue.ts';
@@ -11,9 +12,9 @@ import {
 } from '../../../protocol/ledger/tables/order-store.ts';
 import { type TableRun, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { requestView, type TableView } from '../../api-schema/table-views.ts';
+import { type RoundProgress, requestView, type TableView } from '../../api-schema/table-views.ts';
+import { observeRunningLanes } from '../runtime/stats/lane-kinds.ts';
 import type { NodeTables } from '../tables/node-tables.ts';
-import { roundProgress } from './round-progress.ts';
 
 /** Further waiting orders are only counted, because clients poll the status. */
 const listedOrderCountMax = 16;
@@ -72,4 +73,25 @@ function stageView(
     stored: null,
     progress,
   };
+}
+
+/** The progress of the job that a bulk batch is waiting for; undefined unless it is running. */
+function roundProgress(
+  cursor: StateCursor,
+  job: Uint8Array,
+  ownParts: RoundProgress['ownParts'],
+): RoundProgress | undefined {
+  const record = cursor.job(job);
+  if (record === null || record.plan === null || record.ended !== null) return undefined;
+  const late = new Set<number>();
+  let acceptedParts = 0;
+  let redraws = 0;
+  const lanes = observeRunningLanes(cursor, job, record);
+  for (const [number, { state: lane, isOverdue }] of lanes.entries()) {
+    if (lane.outcome === 'accepted')
+      acceptedParts += laneSubtasks(record.subtasks, lanes.length, number).length;
+    redraws += lane.waves.length - 1;
+    for (const slot of lane.slots) if (isOverdue(slot)) late.add(slot.seat);
+  }
+  return { acceptedParts, ownParts, redraws, late: [...late].sort((a, b) => a - b) };
 }

@@ -18,11 +18,11 @@ import {
   transitionCodec,
 } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
   issueOrderReceipt,
   issueTransitionReceipt,
-  tableProofCodec,
 } from '../../../protocol/receipt/table/proof.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
@@ -38,6 +38,7 @@ import {
 } from '../../api-schema/table-views.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
 import { isDefinitionProgram } from '../../program/definition-mark.ts';
+import { recordOfReceipt } from '../tables/journal/journal.ts';
 import { places } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
@@ -114,7 +115,7 @@ function definitionRoute({ node }: ApiParts, reader: TableReader): Route {
     if (head.program === null || cidView(head.program) !== cid)
       throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid });
     // An owner can name any blob as the program, even someone else's input file.
-    const program = await reader.program(table, head.program, request.signal);
+    const program = await reader.blob(table, head.program, request.signal, programBytesMax);
     const isDefinition = verdicts.get(cid) ?? isDefinitionProgram(program);
     verdicts.set(cid, isDefinition);
     if (!isDefinition) unknown(`no definition in the table at ${address}`);
@@ -122,14 +123,8 @@ function definitionRoute({ node }: ApiParts, reader: TableReader): Route {
   });
 }
 
-function tableView({
-  header,
-  cursor,
-  table,
-  head,
-  retention,
-  work,
-}: ReturnType<typeof tableAt>): TableView {
+function tableView(found: ReturnType<typeof tableAt>): TableView {
+  const { header, cursor, table, head, retention, work } = found;
   return {
     address: hex(table),
     owner: hex(head.owner),
@@ -224,9 +219,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: TableReader): 
     route(routes.transitionProgram, async ({ params, request }) => {
       const table = unhex(params.address)!;
       const kept = await node.tables.journal.receipt(table, params.number);
-      const { program, outcome } = kept
-        ? transitionCodec.decode(stateProofCodec.decode(tableProofCodec.decode(kept).state).value!)
-        : recordAt(params);
+      const { program, outcome } = kept ? recordOfReceipt(kept) : recordAt(params);
       // Only a completed transition shows that the blob is a program, and not someone's input file.
       if (program === null || outcome.kind !== 'done')
         unknown(`no program that transition ${params.number} ran`);

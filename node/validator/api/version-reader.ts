@@ -5,6 +5,8 @@ import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 /** The pages of a version, in the order of their prefixes. In format 2, each is described only on demand. */
 export type IndexedPages = Pick<readonly TablePage[], 'length' | 'at'>;
 
+export type TableVersion = { readonly table: Uint8Array; readonly root: Uint8Array };
+
 export type WantedRow = {
   readonly table: Uint8Array;
   readonly head: TableHead;
@@ -18,15 +20,10 @@ type FoundRow = {
 
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export type VersionReader = {
-  readonly pages: (
-    table: Uint8Array,
-    root: Uint8Array,
-    signal: AbortSignal,
-  ) => Promise<IndexedPages>;
+  readonly pages: (version: TableVersion, signal: AbortSignal) => Promise<IndexedPages>;
   /** The lines of a page. */
   readonly page: (
-    table: Uint8Array,
-    root: Uint8Array,
+    version: TableVersion,
     page: TablePage,
     signal: AbortSignal,
   ) => Promise<Uint8Array>;

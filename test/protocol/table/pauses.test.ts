@@ -146,7 +146,7 @@ test('the API lists the pages of deep keys with pauses, and finds the changed on
   const node = { tables: { openTrie: async () => deep } } as unknown as ApiParts['node'];
   const listed = await tableReader(node)
     .of({ root: deepRoot })
-    .pages(deepRoot, deepRoot, new AbortController().signal);
+    .pages({ table: deepRoot, root: deepRoot }, new AbortController().signal);
   expect([listed.length, listed.at(pages.length)]).toEqual([pages.length, undefined]);
   for (const index of [0, 1, 4_321, pages.length - 1]) {
     const page = pages[index]!;

@@ -24,7 +24,7 @@ import {
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { runInSlices } from '../../../base/async.ts';
 import type { NodeTables } from '../../tables/node-tables.ts';
-import type { VersionReader } from '../version-reader.ts';
+import type { TableVersion, VersionReader } from '../version-reader.ts';
 
 /** Number of cached page lists. The list for a million rows has about a thousand entries. */
 const listCountMax = 8;
@@ -58,12 +58,12 @@ export type RouteFetch = (
 ) => Promise<Uint8Array>;
 
 export type ListReader = VersionReader & {
-  readonly list: (table: Uint8Array, root: Uint8Array, signal: AbortSignal) => Promise<PageList>;
+  readonly list: (version: TableVersion, signal: AbortSignal) => Promise<PageList>;
 };
 
 export function listVersionReader(tables: NodeTables, fetch: RouteFetch): ListReader {
   const lists = recent<PageList>(listCountMax);
-  const list: ListReader['list'] = async (table, root, signal) => {
+  const list: ListReader['list'] = async ({ table, root }, signal) => {
     const known = lists.get(hex(root));
     if (known !== undefined) return known;
     const bytes = sameBytes(root, emptyTableList.cid)
@@ -81,10 +81,10 @@ export function listVersionReader(tables: NodeTables, fetch: RouteFetch): ListRe
       : fetch(page.cid, signal, (stop) => tables.readPage(table, page, stop));
   return {
     list,
-    pages: async (table, root, signal) => (await list(table, root, signal)).pages,
-    page: (table, _root, page, signal) => linesOf(table, page, signal),
+    pages: async (version, signal) => (await list(version, signal)).pages,
+    page: ({ table }, page, signal) => linesOf(table, page, signal),
     row: async ({ table, head: { root }, key }, signal) => {
-      const { pages, find, prove } = await list(table, root, signal);
+      const { pages, find, prove } = await list({ table, root }, signal);
       const index = find(pathOf(key));
       const lines = await linesOf(table, pages[index]!, signal);
       return {
@@ -95,7 +95,7 @@ export function listVersionReader(tables: NodeTables, fetch: RouteFetch): ListRe
     },
     isFilledPrefix: async () => false,
     firstKeys: async ({ table, head: { root } }, signal) => {
-      const { pages } = await list(table, root, signal);
+      const { pages } = await list({ table, root }, signal);
       return linesOfBytes(await linesOf(table, pages[0]!, signal)).map((line) => textAt(line));
     },
     // For a group, released versions answer with an empty list.

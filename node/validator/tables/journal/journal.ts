@@ -15,7 +15,13 @@ import { promisify } from 'node:util';
 import { crc32, gunzip, gzip } from 'node:zlib';
 import { mark } from '../../../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, unhex } from '../../../../protocol/bytes.ts';
+import {
+  type TransitionRecord,
+  transitionCodec,
+} from '../../../../protocol/ledger/tables/store.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
+import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
+import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import { turns } from '../../../base/async.ts';
 import { makeFolder } from '../../../base/folders.ts';
 import { isMissing } from '../../../base/system-error.ts';
@@ -93,6 +99,13 @@ export type TableJournalOptions = {
   /** Gets the error of a read that has returned null instead. */
   readonly failed?: (reason: unknown) => void;
 };
+
+/** Reads a receipt of the journal without verifying it. */
+export function recordOfReceipt(receipt: Uint8Array): TransitionRecord {
+  return transitionCodec.decode(
+    stateProofCodec.decode(tableProofCodec.decode(receipt).state).value!,
+  );
+}
 
 function keyOf(kind: keyof typeof series, table: Hex, ...numbers: readonly number[]): Buffer {
   const fields = numbers.map((number) => number.toString(16).padStart(14, '0'));

@@ -9,13 +9,10 @@ import {
   transitionCountMax,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
-import {
-  issueTransitionReceipt,
-  tableProofCodec,
-} from '../../../../protocol/receipt/table/proof.ts';
+import { issueTransitionReceipt } from '../../../../protocol/receipt/table/proof.ts';
+import type { FinalView } from '../keeping.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
-import type { FinalView } from '../share.ts';
-import type { TableJournal } from './journal.ts';
+import { recordOfReceipt, type TableJournal } from './journal.ts';
 
 /** How many earlier records a new journal begins with. The state still has the others. */
 const firstRecordCount = 16;
@@ -123,8 +120,7 @@ function startHoleFiller(parts: JournalWriterParts): TableSchedule {
   const fill = async (table: Uint8Array, number: number): Promise<boolean> => {
     const receipt = await journal.receipt(table, number);
     if (receipt === null) return false;
-    const { value } = stateProofCodec.decode(tableProofCodec.decode(receipt).state);
-    const { cid, bytes } = transitionCodec.decode(value!).batch!;
+    const { cid, bytes } = recordOfReceipt(receipt).batch!;
     const input = await parts.readInput(table, cid, bytes);
     if (input !== null) await journal.fill(table, number, input);
     return input !== null;
