@@ -1,8 +1,7 @@
 /** Holds the trie that a conversion makes, while the table's head still has format 1. */
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
-import type { FormatKeeping, HoldRequest } from './keeping.ts';
-import { storingOf } from './share.ts';
+import { type FormatKeeping, type HoldRequest, storingOf } from './keeping.ts';
 import type { TrieKeeping } from './trie/tries.ts';
 
 /** Returns a function to call before each `hold` of a table. */

@@ -6,7 +6,7 @@ import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { recent } from '../../../protocol/lru.ts';
-import type { FinalView } from './share.ts';
+import type { FinalView } from './keeping.ts';
 
 const tableCountMax = 1_024;
 

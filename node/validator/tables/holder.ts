@@ -15,9 +15,8 @@ import { mark, present } from '../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
-import type { HoldRequest, Keepings } from './keeping.ts';
+import { type HoldRequest, type Keepings, type ShareParts, stateOf, storingOf } from './keeping.ts';
 import { scheduleTables } from './schedule.ts';
-import { type ShareParts, stateOf, storingOf } from './share.ts';
 
 /** Milliseconds before a `stored` transaction that is in no pool or block is signed again. */
 const repeatMs = 1_000;

@@ -11,8 +11,7 @@ import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { wait } from '../../base/async.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
-import type { AskSeat, Keepings, PageCensus } from './keeping.ts';
-import type { ShareParts } from './share.ts';
+import type { AskSeat, Keepings, PageCensus, ShareParts } from './keeping.ts';
 
 /** The pause between two censuses. */
 const censusIntervalMs = 300_000;

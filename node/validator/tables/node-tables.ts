@@ -6,15 +6,18 @@ import type { ListedTable, TableIndex } from './catalog.ts';
 import type { TableJournal } from './journal/journal.ts';
 import type { TableHolding } from './keeping.ts';
 import type { PartCount } from './lane.ts';
-import type { OfferedPage } from './legacy/restore.ts';
 import type { PageMaintenance } from './maintenance.ts';
 import type { TableShelf } from './shelf/shelf.ts';
+import type { WantedPage } from './supply.ts';
 import type { NodeTries } from './trie/tries.ts';
 
 export type WantedTableBlob = {
   readonly cid: Uint8Array;
   readonly bytesMax: number;
 };
+
+/** The id must come from the table's state or list. A null prefix means the list itself. */
+export type OfferedPage = WantedPage & { readonly bytes: Uint8Array };
 
 export type WantedTrie = {
   readonly table: Uint8Array;

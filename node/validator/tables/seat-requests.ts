@@ -1,12 +1,10 @@
-/** Sends requests about tables to seats by their keys, and asks all of them what they hold. */
+/** Sends requests about tables to seats by their keys. */
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
-import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import type { Network } from '../../base/interfaces.ts';
 import type { PeerKeys } from '../network/peers/seat-peers.ts';
 import { isSilentPeer, shortAnswer, transfer } from '../network/requests/silence.ts';
-import type { AskSeat, TableHolding } from './keeping.ts';
-import type { MaintenanceParts } from './maintenance.ts';
+import type { AskSeat } from './keeping.ts';
 
 /** Timeout in milliseconds for a seat to list its pages. */
 const holdingMsMax = 5_000;
@@ -40,20 +38,4 @@ export function seatRequests(
       return sent.catch(() => null);
     },
   };
-}
-
-export async function holdingsOf(
-  { keepings, index }: Pick<MaintenanceParts, 'keepings' | 'index'>,
-  seats: SeatRequests,
-  table: Uint8Array,
-  signal: AbortSignal,
-): Promise<readonly TableHolding[] | null> {
-  const head = index.store().head(table).get();
-  if (head === null) return null;
-  const peers = await seats.peers(true);
-  const isConnected = (key: Hex): boolean => peers.has(key);
-  return keepings[formatOf(head)].holdings(
-    { table, head, ask: seats.asker(signal), signal },
-    isConnected,
-  );
 }

@@ -7,7 +7,7 @@
  *
  * - `keeping.ts` is the interface to a table's stored rows. `trie/` implements it for format 2, and `legacy/`
  *   for format 1. Only `conversion.ts` has both formats at once.
- * - `holder.ts` stores the seat's share of each version (`share.ts`), and confirms it with `stored` if the
+ * - `holder.ts` stores the seat's share of each version, and confirms it with `stored` if the
  *   ledger waits for that. `schedule.ts` schedules that work.
  * - `supply.ts` gets blobs from the disk or from peers (`ask-holders.ts`). `group-seats.ts` tells it whom to
  *   ask for a group's output.
@@ -23,6 +23,7 @@ import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../protocol/merkle/cid.ts';
+import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { defaultScrubIntervalMs } from '../../base/defaults.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { peerKeys, seatProof } from '../network/peers/seat-peers.ts';
@@ -40,20 +41,19 @@ import {
   type JournalWriterParts,
   startJournalWriter,
 } from './journal/writer.ts';
-import type { Keepings } from './keeping.ts';
+import type { FinalView, Keepings } from './keeping.ts';
 import { ownPartsOf, type TableLaneParts } from './lane.ts';
 import { pageKeeping } from './legacy/keeping.ts';
 import { pageSupply } from './legacy/page-supply.ts';
 import { type PageMaintenance, startMaintenance } from './maintenance.ts';
 import type { NodeTables, WantedTrie } from './node-tables.ts';
-import { holdingsOf, seatRequests } from './seat-requests.ts';
-import type { FinalView } from './share.ts';
+import { seatRequests } from './seat-requests.ts';
 import { pageFetcher } from './shelf/fetch.ts';
 import { answerTableRequest } from './shelf/requests.ts';
 import { openTableShelf } from './shelf/shelf.ts';
 import { emptyBlobCid, readTimeoutMs, type TableSupplyParts, tableSupply } from './supply.ts';
 import { answerTrieRequest, isTrieRequest } from './trie/requests.ts';
-import { type NodeTries, openTries, type TrieLimits, trieKeeping } from './trie/tries.ts';
+import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
 
 export type TableKeeping = {
   readonly face: NodeTables;
@@ -176,18 +176,17 @@ async function connectTables(parts: TableKeepingParts, late: LateParts, signal: 
       released: look,
       restored: (table) => late.holder.doubt(table),
     }),
-    2: trieKeeping(common, tries),
+    2: tries.keeping,
   } satisfies Keepings;
   const index = createTableIndex();
   return { ...common, journal, tries, keepings, index, drawn, seats, answer, signal };
 }
 
 function tablesFace(
-  tables: ConnectedTables,
+  { shelf, supply, tries, keepings, index, seats, journal }: ConnectedTables,
   late: LateParts,
   running: TableLaneParts['running'],
 ): NodeTables {
-  const { shelf, supply, tries, keepings, index, seats, journal } = tables;
   const read: NodeTables['read'] = async (table, { cid, bytesMax }, signal) => {
     if (!isCid(cid)) return null;
     if (sameBytes(cid, emptyBlobCid)) return new Uint8Array(0);
@@ -213,7 +212,13 @@ function tablesFace(
     readPage: keepings[1].readPage,
     openTrie: (asked, signal) => tries.open(trieRead(asked, signal), asked.queries),
     witness: (asked, signal) => tries.answer(trieRead(asked, signal), asked.queries),
-    holdings: (table, signal) => holdingsOf(tables, seats, table, signal),
+    holdings: async (table, signal) => {
+      const head = index.store().head(table).get();
+      if (head === null) return null;
+      const peers = await seats.peers(true);
+      const surveyed = { table, head, ask: seats.asker(signal), signal };
+      return keepings[formatOf(head)].holdings(surveyed, (key) => peers.has(key));
+    },
     lost: (signal) => late.maintenance.lost(signal),
     offer: keepings[1].offer,
     offerWitness: tries.restore,

@@ -137,7 +137,8 @@ export async function loneKeeper(directory: string, history: TableHistory, limit
     counts,
     hooks,
     read,
-    scrub: () => startTrieSurveyor({ store, keeper, final, signal } as never).scrub(table),
+    scrub: () =>
+      startTrieSurveyor({ store, keeper, final, signal } as never).scrub({ table } as never),
     versions: () => keeper.versionsOf(table),
     timeMs: world.tip.header.timeMs,
     flush: (timeMs = world.tip.header.timeMs) => store.flush(table, timeMs),

@@ -3,9 +3,8 @@ import { randomInt } from 'node:crypto';
 import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
-import type { AskSeat } from '../keeping.ts';
+import type { SurveyedTable } from '../keeping.ts';
 import { askedPageCountMax, encodePageRequest, readPageAnswer } from '../shelf/requests.ts';
-import type { HeldTable } from '../supply.ts';
 import { type ListedPage, shareOf } from './page-supply.ts';
 
 export type SeatCopies = {
@@ -15,10 +14,9 @@ export type SeatCopies = {
   readonly held: readonly ListedPage[] | null;
 };
 
-export type CopySurvey = HeldTable & {
+export type CopySurvey = SurveyedTable & {
   readonly pages: readonly ListedPage[];
   readonly rules: LedgerRules;
-  readonly ask: AskSeat;
   /** Whether each seat must also send a few of the pages that it claims to have. */
   readonly isSampled: boolean;
 };
@@ -27,8 +25,8 @@ const sampleCount = 4;
 
 /** Returns one entry for each seat. */
 export function surveyCopies(survey: CopySurvey): Promise<readonly SeatCopies[]> {
-  const { table, pages, rules } = survey;
-  const holders = tableHolders(survey, rules);
+  const { table, head, pages, rules } = survey;
+  const holders = tableHolders(head, rules);
   return Promise.all(
     rules.seats.map(async ({ publicKey }, seat) => {
       const due = shareOf(table, holders, seat, pages);
@@ -62,7 +60,7 @@ async function claimedPages(
 export async function classifyPages(
   survey: CopySurvey,
 ): Promise<Partial<Record<'all' | 'some' | 'none', readonly ListedPage[]>>> {
-  const holderCount = tableHolders(survey, survey.rules)[0]!.length;
+  const holderCount = tableHolders(survey.head, survey.rules)[0]!.length;
   const copies = new Map<ListedPage, number>();
   for (const { held } of await surveyCopies(survey))
     for (const page of held ?? []) copies.set(page, (copies.get(page) ?? 0) + 1);

@@ -6,8 +6,7 @@ import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { TableSize } from '../../../../protocol/table/encoding/rounds.ts';
 import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
-import type { HoldRequest } from '../keeping.ts';
-import { isReplicated, replicatedBytesMax, type ShareParts } from '../share.ts';
+import { type HoldRequest, isReplicated, replicatedBytesMax, type ShareParts } from '../keeping.ts';
 import { leaseName } from '../shelf/leases.ts';
 import { type ListedPage, type PageListing, type PageSupply, shareOf } from './page-supply.ts';
 

@@ -3,35 +3,45 @@
  *
  * - `page-supply.ts` gets lists and pages, and `read-ahead.ts` batches the reads of a step.
  * - `hold.ts` stores the seat's share of each version.
- * - `copies.ts` asks the holders which pages they have, and `restore.ts` accepts lost ones from clients.
+ * - `copies.ts` asks the holders which pages they have.
  * - `page-delta.ts` describes a page by its changed rows, for peers and for `page-differences.ts`.
  *
- * This file implements the interface of `../keeping.ts`.
+ * This file implements the interface of `../keeping.ts`, and accepts lost pages from clients.
  */
+
+import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import type { TableLaneTask } from '../../../../protocol/ledger/tables/run-lane.ts';
-import { cidCodec, isCid, listBlobBytesMax } from '../../../../protocol/merkle/blob.ts';
+import {
+  blobCid,
+  cidCodec,
+  isCid,
+  listBlobBytesMax,
+  readListStretches,
+} from '../../../../protocol/merkle/blob.ts';
 import { type Cid, rawCodec } from '../../../../protocol/merkle/cid.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
-import { wait } from '../../../base/async.ts';
+import type { RestoreState } from '../../../api-schema/table-views.ts';
+import { runInSlices, wait } from '../../../base/async.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
-import type {
-  FormatKeeping,
-  KeptTable,
-  LaneReader,
-  PageCensus,
-  SurveyedTable,
+import {
+  type FormatKeeping,
+  headIn,
+  type KeptTable,
+  type LaneReader,
+  type PageCensus,
+  type SurveyedTable,
+  stateOf,
 } from '../keeping.ts';
 import { rotated } from '../maintenance.ts';
-import type { NodeTables } from '../node-tables.ts';
-import { stateOf } from '../share.ts';
+import type { NodeTables, OfferedPage } from '../node-tables.ts';
 import { askedPageCountMax } from '../shelf/requests.ts';
-import { emptyBlobCid, type FetchTimeouts, readTimeoutMs } from '../supply.ts';
+import { retiredMs } from '../shelf/shelf.ts';
+import { emptyBlobCid, type FetchTimeouts, type HeldTable, readTimeoutMs } from '../supply.ts';
 import { classifyPages, surveyCopies } from './copies.ts';
 import { fetchTimeoutMs, holdPages, type PageParts } from './hold.ts';
 import { readingAhead } from './read-ahead.ts';
-import { restorePage } from './restore.ts';
 
 /** The scrub reads about 2 MiB per second, and at most 512 KiB at once, so that votes do not wait. */
 const scrubPace = { bytesPerMs: 2_048, pageCount: 8 };
@@ -58,19 +68,19 @@ export function pageKeeping(parts: PageKeepingParts): PageKeeping {
     drop: async (table) => void settled.delete(hex(table)),
     scrub: (kept) => scrubPages(parts, kept),
     count: (surveyed, census) => countPages(parts, surveyed, census),
-    lost: async ({ table, head, ask, signal }) => {
+    lost: async (surveyed) => {
+      const { head, signal } = surveyed;
       const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
       if (listing === null) return head.rows;
-      const { rules } = final();
-      const survey = { table, adversary: head.adversary, rules, ask, isSampled: false };
-      const { none = [] } = await classifyPages({ ...survey, pages: listing.pages });
+      const survey = { ...surveyed, rules: final().rules, pages: listing.pages, isSampled: false };
+      const { none = [] } = await classifyPages(survey);
       return sum(none, ({ rows }) => rows);
     },
     holdings: async ({ table, head, ask, signal }, isConnected) => {
       const { rules } = final();
       const listing = await supply.list(head.root, { signal, fetchTimeoutMs: readTimeoutMs });
       if (listing === null) return null;
-      const survey = { table, adversary: head.adversary, rules, ask, isSampled: true };
+      const survey = { table, head, ask, signal, rules, isSampled: true };
       const copies = await surveyCopies({ ...survey, pages: listing.pages });
       return copies.map(({ due, held }, seat) => ({
         seat,
@@ -90,7 +100,7 @@ export function pageKeeping(parts: PageKeepingParts): PageKeeping {
       return page != null && page.length <= bytes ? page : null;
     },
     offer: async (table, page, signal) => {
-      const { adversary } = stateOf(final()).head(table).existing();
+      const { adversary } = headIn(final(), table);
       const state = await restorePage(parts, { table, adversary }, page, signal);
       if (state === 'restored') parts.restored(table);
       return state;
@@ -149,7 +159,7 @@ async function countPages(
   for (let at = 0; at < listing.pages.length; at += askedPageCountMax.presence) {
     const pages = listing.pages.slice(at, at + askedPageCountMax.presence);
     const { rules } = final();
-    const survey = { table, adversary: head.adversary, rules, ask };
+    const survey = { table, head, ask, signal, rules };
     const { all = [], none = [] } = await classifyPages({ ...survey, pages, isSampled: false });
     census.underreplicated += pages.length - all.length;
     census.unavailable += none.length;
@@ -164,4 +174,34 @@ async function countPages(
     }
     await wait(pages.length * censusPageMs, signal);
   }
+}
+
+/**
+ * Keeps a lost page or list from a client until its holders have fetched it.
+ * Stores only what no peer has, so that clients cannot fill the disk with other seats' pages.
+ * @see spec/protocol/storage.md B32
+ */
+export async function restorePage(
+  { shelf, supply, blobs, final }: PageKeepingParts,
+  of: HeldTable,
+  offered: OfferedPage,
+  signal: AbortSignal,
+): Promise<RestoreState> {
+  mark('B32');
+  const { cid, prefix, bytes } = offered;
+  const limits = { signal, fetchTimeoutMs: 0 };
+  if (prefix === null) {
+    if ((await supply.blob(cid, listBlobBytesMax, limits)) !== null) return 'available';
+    if ((await runInSlices(readListStretches(cid, bytes), signal)) === null) return 'lost';
+    const untilMs = final().chain.header.timeMs + retiredMs;
+    await shelf.pin(of.table, cid, bytes.length, { untilMs });
+    await blobs.putAs(cid, bytes);
+    return 'restored';
+  }
+  const [page] = await supply.pages(of, [offered], limits);
+  if (page !== null) return 'available';
+  if (!sameBytes(blobCid(bytes), cid)) return 'lost';
+  await shelf.put(of.table, [offered], { isHeld: true });
+  await shelf.hold(of.table, [hex(cid)]);
+  return 'restored';
 }

@@ -8,20 +8,19 @@ import { patchOf, type TableOutcomeSize } from '../../../../protocol/table/encod
 import { bucketCount } from '../../../../protocol/table/holders.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
 import { InvalidRow } from '../../../../protocol/table/row.ts';
-import { TrieNode } from '../../../../protocol/table/trie/node.ts';
+import type { TrieNode } from '../../../../protocol/table/trie/node.ts';
 import {
   type ChangeList,
   patchCodec,
   type TablePatch,
 } from '../../../../protocol/table/trie/patch.ts';
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
-import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../../protocol/table/trie/witness.ts';
 import { runInSlices, turns } from '../../../base/async.ts';
 import { askedPageCountMax } from '../shelf/requests.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
 import { relocateVersion, VersionDraft } from './draft.ts';
-import { bucketsOf, type TrieVersions } from './store/versions.ts';
+import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
 /** A node that is further behind copies its buckets instead: in versions, and in multiples of the table. */
 const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
@@ -104,9 +103,9 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
   const apply = async (of: Following, step: PatchStep, isTarget: boolean): Promise<boolean> => {
     const { versions } = of;
     const outline = viewOfWitness(step.root, step.buckets);
-    const query = spanQuery(grains.buckets);
-    if (outline?.separator !== versions.separator || outline.gaps([query]).length > 0) return false;
-    const target = bucketsOf(outline.pieces(query).map((piece) => TrieNode.stub(piece)));
+    if (outline?.separator !== versions.separator || outline.gaps([bucketsQuery]).length > 0)
+      return false;
+    const target = bucketsIn(outline);
     const base = versions.get(step.base);
     const known = versions.get(step.root);
     const due = of.wanted.filter((one) => versions.has(base, one) && !versions.has(known, one));

@@ -18,24 +18,19 @@ import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { TableOutcomeSize } from '../../../../protocol/table/encoding/rounds.ts';
 import { bucketCount } from '../../../../protocol/table/holders.ts';
-import { TrieNode, trieRoot } from '../../../../protocol/table/trie/node.ts';
-import {
-  grains,
-  spanQuery,
-  type TrieQuery,
-  TrieView,
-} from '../../../../protocol/table/trie/view.ts';
+import { trieRoot } from '../../../../protocol/table/trie/node.ts';
+import { type TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import { answerBytes, pacedWitness } from '../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../base/async.ts';
+import { isReplicated, type ShareParts, stateOf, storingOf } from '../keeping.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
-import { isReplicated, type ShareParts, stateOf, storingOf } from '../share.ts';
 import type { FetchTimeouts } from '../supply.ts';
 import { copyBucket } from './copy.ts';
 import { type Following, type TrieFollower, trieFollower } from './follower.ts';
 import { holdersOfIndex, type TrieReader, type TrieSource } from './reader.ts';
 import type { TrieAnswers } from './requests.ts';
 import type { TrieStore } from './store/trie-store.ts';
-import { bucketsOf, type TrieVersions } from './store/versions.ts';
+import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have something. */
 const fetchTimeoutMs = 1_000;
@@ -147,10 +142,9 @@ async function copyVersion(
   await follower.reach(of, size);
   if (lacking(of, size.root).length === 0) return true;
   if (versions.get(size.root) === null) {
-    const query = spanQuery(grains.buckets);
-    const view = await reader.first(source, query);
-    if (view?.separator === versions.separator && (await reader.fill(source, view, [query])))
-      versions.put(size.root, bucketsOf(view.pieces(query).map((one) => TrieNode.stub(one))));
+    const view = await reader.first(source, bucketsQuery);
+    if (view?.separator === versions.separator && (await reader.fill(source, view, [bucketsQuery])))
+      versions.put(size.root, bucketsIn(view));
   }
   const own = ownBuckets(table);
   const ownFirst = (a: number, b: number) => Number(own.includes(b)) - Number(own.includes(a));

@@ -6,7 +6,6 @@
  */
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes } from '../../../../protocol/bytes.ts';
-import type { TableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { isSameTrie, TrieNode, trieOf } from '../../../../protocol/table/trie/node.ts';
 import { bucketPageGrain, readOffer } from '../../../../protocol/table/trie/pages.ts';
@@ -28,11 +27,11 @@ import {
 } from '../../../../protocol/table/trie/witness.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
-import { type ShareParts, stateOf } from '../share.ts';
+import { headIn, type ShareParts, stateOf } from '../keeping.ts';
 import type { TrieKeeper } from './keeper.ts';
 import type { TrieReader } from './reader.ts';
 import { placeOfStub, unlessLost } from './store/chunks.ts';
-import { type Buckets, bucketsOf, type TrieVersions } from './store/versions.ts';
+import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
 type TableRoot = { readonly table: Uint8Array; readonly root: Uint8Array };
 export type OfferedWitness = TableRoot & { readonly witness: Uint8Array };
@@ -50,13 +49,8 @@ export type TrieRestorer = Pick<TrieKeeper, 'witness'> & {
   readonly restore: (offered: OfferedWitness, signal: AbortSignal) => Promise<RestoreState>;
 };
 
-const bucketsQuery = spanQuery(grains.buckets);
-
 const answerOf = (view: TrieView, queries: readonly TrieQuery[]): Promise<Uint8Array> =>
   runInSlices(pacedWitness(view, queries, answerBytes));
-
-const bucketsIn = (view: TrieView): Buckets =>
-  bucketsOf(view.pieces(bucketsQuery).map((bucket) => TrieNode.stub(bucket)));
 
 /** Opens only what has been offered. Null if this node does not know the version's buckets. */
 function offeredView({ versions, buckets }: TableOffers, root: Uint8Array): TrieView | null {
@@ -79,13 +73,12 @@ export function trieRestorer(
   keeper: () => TrieKeeper,
 ): TrieRestorer {
   const offers = new Map<Hex, TableOffers>();
-  const finalState = (): TableStore => stateOf(final());
 
   /** Forgets the offers for a table that has been deleted since. */
   const offersFor = async (table: Uint8Array): Promise<TableOffers | undefined> => {
     const known = offers.get(hex(table));
     if (known === undefined) return undefined;
-    const head = finalState().head(table).existing();
+    const head = headIn(final(), table);
     if (formatOf(head) === 2 && (await keeper().versionsOf(table)) === known.versions) return known;
     offers.delete(hex(table));
     return undefined;
@@ -114,7 +107,7 @@ export function trieRestorer(
     if (page === undefined) return 'lost';
     const query = spanQuery(grains.rows, spanOf(page));
     if (view.gaps([query]).length > 0) return 'lost';
-    const state = finalState();
+    const state = stateOf(final());
     const read = { table, root, state, signal, fetchTimeoutMs: 0 };
     if ((await keeper().open(read, [query])) !== null) return 'available';
 

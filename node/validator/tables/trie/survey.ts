@@ -11,16 +11,22 @@ import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
-import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { poll, wait } from '../../../base/async.ts';
-import type { AskSeat, PageCensus, TableHolding } from '../keeping.ts';
+import {
+  type AskSeat,
+  type FinalView,
+  type FormatKeeping,
+  headIn,
+  type ShareParts,
+  stateOf,
+} from '../keeping.ts';
 import { scheduleTables } from '../schedule.ts';
-import { type FinalView, type ShareParts, stateOf } from '../share.ts';
 import type { TrieKeeper } from './keeper.ts';
 import { holdersOfIndex } from './reader.ts';
 import { encodeClaimRequest, readClaim } from './requests.ts';
 import { LostChunk } from './store/chunks.ts';
 import type { TrieStore } from './store/trie-store.ts';
+import { bucketsQuery } from './store/versions.ts';
 
 /** Milliseconds from a change until its survey, and for which a seat that is behind is asked again. */
 const surveyDelayMs = 3_000;
@@ -36,17 +42,10 @@ export type SurveyParts = ShareParts & {
   readonly signal: AbortSignal;
 };
 
-export type TrieSurveyor = {
+/** A scrub also compacts the buckets. If nobody has the outline of the head, all rows count as lost. */
+export type TrieSurveyor = Pick<FormatKeeping, 'holdings' | 'count' | 'lost' | 'scrub'> & {
   /** Call this when a table of format 2 has changed. */
   readonly look: (table: Uint8Array) => void;
-  /** What each seat has of the head, counted in buckets that are not empty. */
-  readonly holdings: (table: Uint8Array, ask?: AskSeat) => Promise<readonly TableHolding[]>;
-  /** Adds a table's buckets to a census. */
-  readonly count: (table: Uint8Array, ask: AskSeat, census: PageCensus) => Promise<void>;
-  /** The rows of the head's buckets that no seat has; all rows if nobody has the outline either. */
-  readonly lostRows: (table: Uint8Array, ask: AskSeat) => Promise<number>;
-  /** Reads every chunk of the buckets that this node keeps, and compacts them. */
-  readonly scrub: (table: Uint8Array) => Promise<void>;
   readonly drained: () => Promise<unknown>;
 };
 
@@ -73,9 +72,6 @@ function claimsFor(
   };
   return Promise.all(rules.seats.map(({ publicKey }) => claimOf(hex(publicKey))));
 }
-
-const headIn = (view: FinalView, table: Uint8Array): TableHead =>
-  stateOf(view).head(table).existing();
 
 /** The seats that hold each bucket of the head, and those of them that have it. */
 async function survey(parts: SurveyParts, table: Uint8Array, ask: AskSeat) {
@@ -131,12 +127,11 @@ async function lostRows(parts: SurveyParts, table: Uint8Array, ask: AskSeat): Pr
   const claims = await claimsFor(parts, ask, view, table, head);
   // A holder can copy a bucket from any seat, and most seats keep all of a small table.
   const isLost = (bucket: number): boolean => !claims.some((claim) => claim?.[bucket]);
-  const query = spanQuery(grains.buckets);
   const state = stateOf(view);
   const read = { table, root: head.root, state, signal, fetchTimeoutMs: lagMs };
-  const outline = await keeper.open(read, [query]);
+  const outline = await keeper.open(read, [bucketsQuery]);
   if (outline === null) return head.rows;
-  return sum(outline.pieces(query), ({ prefix, rows }) =>
+  return sum(outline.pieces(bucketsQuery), ({ prefix, rows }) =>
     isLost(bucketIndexOf(prefix)) ? rows : 0,
   );
 }
@@ -190,7 +185,7 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       };
       timers.set(name, setTimeout(start, surveyDelayMs));
     },
-    holdings: async (table, ask = parts.ask) => {
+    holdings: async ({ table, ask }) => {
       const { claims, filled } = await survey(parts, table, ask);
       return claims.map((claim, seat) => ({
         seat,
@@ -198,7 +193,7 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
         held: claim && filled.filter(({ having }) => having.includes(seat)).length,
       }));
     },
-    count: async (table, ask, census) => {
+    count: async ({ table, ask }, census) => {
       await store.flush(table, final().chain.header.timeMs);
       const { filled, leaving } = await survey(parts, table, ask);
       census.underreplicated += filled.filter(
@@ -207,8 +202,8 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       census.unavailable += filled.filter(({ having }) => having.length === 0).length;
       census.handingOver += leaving.length;
     },
-    lostRows: (table, ask) => lostRows(parts, table, ask),
-    scrub: (table) => scrub(parts, table),
+    lost: ({ table, ask }) => lostRows(parts, table, ask),
+    scrub: ({ table }) => scrub(parts, table),
     drained: work.drained,
   };
 }

@@ -3,8 +3,14 @@ import { join } from 'node:path';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { HolderAsker } from '../ask-holders.ts';
-import type { AskSeat, FormatKeeping, HoldRequest } from '../keeping.ts';
-import { replicatedBytesMax, type ShareParts, storingOf } from '../share.ts';
+import {
+  type AskSeat,
+  type FormatKeeping,
+  type HoldRequest,
+  replicatedBytesMax,
+  type ShareParts,
+  storingOf,
+} from '../keeping.ts';
 import { startTrieKeeper, type TrieKeeper } from './keeper.ts';
 import { trieReader } from './reader.ts';
 import { type TrieRestorer, trieRestorer } from './restore.ts';
@@ -26,10 +32,14 @@ export type NodeTriesParts = ShareParts & {
   readonly signal: AbortSignal;
 };
 
-export type NodeTries = TrieKeeper &
+export type TrieKeeping = FormatKeeping & {
+  /** Confirms the version that waits for `stored`, if the seat has its share. Missing buckets are copied. */
+  readonly holdNext: (request: HoldRequest) => Promise<void>;
+};
+
+export type NodeTries = Omit<TrieKeeper, 'hold'> &
   Pick<TrieRestorer, 'restore'> &
-  Omit<TrieStore, 'open'> &
-  Omit<TrieSurveyor, 'look'> & { readonly survey: TrieSurveyor['look'] };
+  Omit<TrieStore, 'open'> & { readonly keeping: TrieKeeping };
 
 export async function openTries(parts: NodeTriesParts): Promise<NodeTries> {
   const { askHolders, final, damaged, limits } = parts;
@@ -48,47 +58,42 @@ export async function openTries(parts: NodeTriesParts): Promise<NodeTries> {
     reader,
     replicatedBytesMax: limits?.replicatedBytesMax ?? replicatedBytesMax.trie,
   });
-  const { look: survey, ...surveyor } = startTrieSurveyor({ ...parts, store, keeper });
+  const surveyor = startTrieSurveyor({ ...parts, store, keeper });
+  const keeping = trieKeeping(parts, store, keeper, surveyor);
   const drained = () => Promise.all([keeper.drained(), surveyor.drained()]);
-  return { ...store, ...keeper, ...restorer, ...surveyor, survey, drained };
+  return { ...store, ...keeper, ...restorer, keeping, drained };
 }
 
-export type TrieKeeping = FormatKeeping & {
-  /** Confirms the version that waits for `stored`, if the seat has its share. Missing buckets are copied. */
-  readonly holdNext: (request: HoldRequest) => Promise<void>;
-};
-
-export function trieKeeping(
+function trieKeeping(
   { shelf, supply, keys, final }: ShareParts,
-  tries: NodeTries,
+  store: TrieStore,
+  keeper: TrieKeeper,
+  surveyor: TrieSurveyor,
 ): TrieKeeping {
   const holdNext: TrieKeeping['holdNext'] = async ({ table, confirm }) => {
     const latest = final();
     const next = storingOf(latest, table);
     if (next === null || formatOf(next) !== 2) return;
-    const isWhole = await tries.hold(table, next);
+    const isWhole = await keeper.hold(table, next);
     if (isWhole && seatIndex(latest.rules.seats, keys) !== null)
       confirm(next.root, latest.rules.seatSet);
   };
   return {
-    has: tries.has,
+    ...surveyor,
+    has: store.has,
     hold: async (request) => {
       const { table, head } = request;
       const isSeat = seatIndex(request.final.rules.seats, keys) !== null;
-      if (!isSeat && !tries.has(table) && !shelf.hasAny(table)) return true;
-      tries.survey(table);
-      await tries.hold(table, head);
+      if (!isSeat && !store.has(table) && !shelf.hasAny(table)) return true;
+      surveyor.look(table);
+      await keeper.hold(table, head);
       await holdNext(request);
       return true;
     },
     holdNext,
     // Each `hold` checks all buckets anyway.
     doubt: () => {},
-    drop: tries.drop,
-    scrub: ({ table }) => tries.scrub(table),
-    count: ({ table, ask }, census) => tries.count(table, ask, census),
-    lost: ({ table, ask }) => tries.lostRows(table, ask),
-    holdings: ({ table, ask }) => tries.holdings(table, ask),
+    drop: store.drop,
     laneReader: ({ kind, table, job }, _duty, limits) => ({
       read: (wanted) => supply.pages({ table, adversary: job.adversary }, wanted, limits),
       // A step reads its own lists of changes.

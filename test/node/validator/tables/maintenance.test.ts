@@ -5,8 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { pageKeeping } from '../../../../node/validator/tables/legacy/keeping.ts';
-import { restorePage } from '../../../../node/validator/tables/legacy/restore.ts';
+import { pageKeeping, restorePage } from '../../../../node/validator/tables/legacy/keeping.ts';
 import {
   type MaintenanceParts,
   scrubTable,

@@ -49,6 +49,12 @@ export function bucketsOf(pieces: readonly TrieNode[]): Buckets {
   return buckets;
 }
 
+export const bucketsQuery = spanQuery(grains.buckets);
+
+/** The view must have no gaps for {@link bucketsQuery}. */
+export const bucketsIn = (view: TrieView): Buckets =>
+  bucketsOf(view.pieces(bucketsQuery).map((bucket) => TrieNode.stub(bucket)));
+
 const isStub = (stub: TrieNode | null): stub is TrieNode => stub !== null;
 
 export class TrieVersions {

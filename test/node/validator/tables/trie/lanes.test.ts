@@ -6,7 +6,6 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
 import { transactInSandbox } from '../../../../../node/program/transact-host.ts';
 import { runTableTask } from '../../../../../node/validator/tables/lane.ts';
-import { trieKeeping } from '../../../../../node/validator/tables/trie/tries.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { pause, unpaced } from '../../../../../protocol/pace.ts';
 import type { TableOutcomeSize } from '../../../../../protocol/table/encoding/rounds.ts';
@@ -159,7 +158,7 @@ test.each([
   const duty = { task: { map }, lane: 0, lanes: 1 };
   const parts = {
     tries: { open: () => Promise.reject(error) },
-    keepings: { 2: trieKeeping({} as never, {} as never) },
+    keepings: { 2: { laneReader: () => ({}) } },
     running: new Set(),
     wrote: () => {},
   };
