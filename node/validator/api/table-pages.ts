@@ -15,6 +15,7 @@ import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import { placeOf } from '../../../protocol/table/row.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
+import type { TableRoot } from '../tables/keeping.ts';
 import type { WantedTrie } from '../tables/node-tables.ts';
 import { type Eviction, retiredMs } from '../tables/shelf/shelf.ts';
 import type { ApiParts } from './dependencies.ts';
@@ -23,7 +24,7 @@ import { listVersionReader, type RouteFetch } from './legacy/table-list.ts';
 import { resumableWork } from './resumable.ts';
 import { provided, trieVersionReader } from './table-trie.ts';
 import { workView } from './table-work-view.ts';
-import type { IndexedPages, TableVersion, VersionReader } from './version-reader.ts';
+import type { IndexedPages, VersionReader } from './version-reader.ts';
 
 /** Whether a version has a page with the same prefix and rows. */
 export function hasPage(pages: IndexedPages, { prefix, cid }: TablePage): boolean {
@@ -114,7 +115,7 @@ export function tableReader({ tables }: ApiParts['node']) {
       requireFormat(asked, 2);
       return provided(asked, tables.witness(asked, signal));
     },
-    list: async (version: TableVersion, signal: AbortSignal) => {
+    list: async (version: TableRoot, signal: AbortSignal) => {
       requireFormat(version, 1);
       return readers[1].list(version, signal);
     },
@@ -132,7 +133,7 @@ export function tableReader({ tables }: ApiParts['node']) {
 }
 
 /** For a route that only one format has. */
-function requireFormat(version: TableVersion, wanted: TableFormat): void {
+function requireFormat(version: TableRoot, wanted: TableFormat): void {
   const format = formatOf(version);
   if (format !== wanted) throw new ApiServerError({ code: 'API_TABLE_FORMAT', format });
 }

@@ -21,9 +21,10 @@ import { answerBytes, pacedWitness } from '../../../protocol/table/trie/witness.
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { runInSlices, turns, withTimeout } from '../../base/async.ts';
+import type { TableRoot } from '../tables/keeping.ts';
 import type { NodeTables, WantedTrie } from '../tables/node-tables.ts';
 import { ApiServerError } from './error.ts';
-import type { IndexedPages, TableVersion, VersionReader } from './version-reader.ts';
+import type { IndexedPages, VersionReader } from './version-reader.ts';
 
 const outlineCountMax = 8;
 const sampledKeyCount = 256;
@@ -38,7 +39,7 @@ function pagesOfStubs(stubs: readonly TrieNode[]): IndexedPages {
 }
 
 /** Rejects unless the work finds something in time. */
-export async function provided<T>({ root }: TableVersion, work: Promise<T | null>): Promise<T> {
+export async function provided<T>({ root }: TableRoot, work: Promise<T | null>): Promise<T> {
   const found = await withTimeout(work, workMsMax, () => {
     throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'fetching the rows' });
   });
@@ -52,7 +53,7 @@ export function trieVersionReader(tables: NodeTables): VersionReader {
   const listings = turns();
   const trie = (asked: WantedTrie, signal: AbortSignal): Promise<TrieView> =>
     provided(asked, tables.openTrie(asked, signal));
-  const outline = async ({ table, root }: TableVersion, signal: AbortSignal) => {
+  const outline = async ({ table, root }: TableRoot, signal: AbortSignal) => {
     const known = outlines.get(hex(root));
     if (known !== undefined || signal.aborted) return known ?? null;
     const view = await tables.openTrie({ table, root, queries: [outlineQuery] }, signal);

@@ -4,12 +4,12 @@ import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
 import { cidView, retentionText, type TablePageView } from '../../api-schema/table-views.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
+import type { TableRoot } from '../tables/keeping.ts';
 import { places, placesByCaller } from './body.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { hasPage, rootOfVersion, type TableReader, tableAt, unknown } from './table-pages.ts';
-import type { TableVersion } from './version-reader.ts';
 
 /** Timeout in milliseconds for the previous version's list, which only serves to mark changed pages. */
 const comparisonMsMax = 2_000;
@@ -18,7 +18,7 @@ const witnessCountMax = 128;
 
 type VersionParams = ParamsOf<typeof routes.tablePages>;
 
-function versionAt(node: ApiParts['node'], { address, version }: VersionParams): TableVersion {
+function versionAt(node: ApiParts['node'], { address, version }: VersionParams): TableRoot {
   const { store, table, head } = tableAt(node, address);
   const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
   return { table, root };
@@ -98,7 +98,7 @@ const restoreCountMax = { lists: 2, pages: 16 };
 export function restoreRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
   const listSlots = places(restoreCountMax.lists, 'uploads of lists');
   const pageSlots = places(restoreCountMax.pages, 'uploads of pages');
-  const restorable = (params: VersionParams): TableVersion => {
+  const restorable = (params: VersionParams): TableRoot => {
     const { address } = params;
     if (tableAt(node, address).head.isDeleted) unknown(`no table at ${address}: it was deleted`);
     return versionAt(node, params);

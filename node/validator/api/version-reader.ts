@@ -1,11 +1,10 @@
 /** What the API reads of a version of a table. `table-trie.ts` and `legacy/table-list.ts` implement it. */
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { TablePage } from '../../../protocol/table/encoding/page.ts';
+import type { TableRoot } from '../tables/keeping.ts';
 
 /** The pages of a version, in the order of their prefixes. In format 2, each is described only on demand. */
 export type IndexedPages = Pick<readonly TablePage[], 'length' | 'at'>;
-
-export type TableVersion = { readonly table: Uint8Array; readonly root: Uint8Array };
 
 export type WantedRow = {
   readonly table: Uint8Array;
@@ -20,13 +19,9 @@ type FoundRow = {
 
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
 export type VersionReader = {
-  readonly pages: (version: TableVersion, signal: AbortSignal) => Promise<IndexedPages>;
+  readonly pages: (version: TableRoot, signal: AbortSignal) => Promise<IndexedPages>;
   /** The lines of a page. */
-  readonly page: (
-    version: TableVersion,
-    page: TablePage,
-    signal: AbortSignal,
-  ) => Promise<Uint8Array>;
+  readonly page: (version: TableRoot, page: TablePage, signal: AbortSignal) => Promise<Uint8Array>;
   readonly row: (wanted: WantedRow, signal: AbortSignal) => Promise<FoundRow>;
   /** Whether `key` ends with the table's separator, and some row begins with it. */
   readonly isFilledPrefix: (wanted: WantedRow, signal: AbortSignal) => Promise<boolean>;

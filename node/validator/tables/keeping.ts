@@ -54,6 +54,9 @@ export type TableHolding = {
   readonly held: number | null;
 };
 
+/** A version of a table. */
+export type TableRoot = { readonly table: Uint8Array; readonly root: Uint8Array };
+
 /** A table, with its head in the final state. */
 export type KeptTable = {
   readonly table: Uint8Array;

@@ -4,7 +4,7 @@ import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
 import type { TableJournal } from './journal/journal.ts';
-import type { TableHolding } from './keeping.ts';
+import type { TableHolding, TableRoot } from './keeping.ts';
 import type { PartCount } from './lane.ts';
 import type { PageMaintenance } from './maintenance.ts';
 import type { TableShelf } from './shelf/shelf.ts';
@@ -19,11 +19,7 @@ export type WantedTableBlob = {
 /** The id must come from the table's state or list. A null prefix means the list itself. */
 export type OfferedPage = WantedPage & { readonly bytes: Uint8Array };
 
-export type WantedTrie = {
-  readonly table: Uint8Array;
-  readonly root: Uint8Array;
-  readonly queries: readonly TrieQuery[];
-};
+export type WantedTrie = TableRoot & { readonly queries: readonly TrieQuery[] };
 
 export type NodeTables = {
   /** The tables of the final state that are not deleted, in no particular order. */

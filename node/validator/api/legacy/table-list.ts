@@ -23,8 +23,9 @@ import {
 } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { runInSlices } from '../../../base/async.ts';
+import type { TableRoot } from '../../tables/keeping.ts';
 import type { NodeTables } from '../../tables/node-tables.ts';
-import type { TableVersion, VersionReader } from '../version-reader.ts';
+import type { VersionReader } from '../version-reader.ts';
 
 /** Number of cached page lists. The list for a million rows has about a thousand entries. */
 const listCountMax = 8;
@@ -58,7 +59,7 @@ export type RouteFetch = (
 ) => Promise<Uint8Array>;
 
 export type ListReader = VersionReader & {
-  readonly list: (version: TableVersion, signal: AbortSignal) => Promise<PageList>;
+  readonly list: (version: TableRoot, signal: AbortSignal) => Promise<PageList>;
 };
 
 export function listVersionReader(tables: NodeTables, fetch: RouteFetch): ListReader {

@@ -27,13 +27,12 @@ import {
 } from '../../../../protocol/table/trie/witness.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
-import { headIn, type ShareParts, stateOf } from '../keeping.ts';
+import { headIn, type ShareParts, stateOf, type TableRoot } from '../keeping.ts';
 import type { TrieKeeper } from './keeper.ts';
 import type { TrieReader } from './reader.ts';
 import { placeOfStub, unlessLost } from './store/chunks.ts';
 import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
-type TableRoot = { readonly table: Uint8Array; readonly root: Uint8Array };
 export type OfferedWitness = TableRoot & { readonly witness: Uint8Array };
 
 /** `outline` has the branches from the bucket down to its offered pages, which are stored by their digests. */
