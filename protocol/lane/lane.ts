@@ -124,7 +124,7 @@ export const emptyLane: LaneState = {
 };
 
 /** The last wave drawn. */
-export function lastWave(lane: LaneState): Wave {
+export function lastWave<AnyWave>(lane: { readonly waves: readonly AnyWave[] }): AnyWave {
   const wave = lane.waves.at(-1);
   assert(wave !== undefined, 'a drawn lane has a wave');
   return wave;

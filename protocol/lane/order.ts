@@ -18,8 +18,8 @@ import { closeCommits, isComplete } from './phases.ts';
 import { fitting, isEnough } from './votes.ts';
 
 /** The lane with the statement applied, or the code of the refusal. */
-export type Ordered =
-  | { readonly ok: true; readonly lane: LaneState }
+export type Ordered<Lane = LaneState> =
+  | { readonly ok: true; readonly lane: Lane }
   | { readonly ok: false; readonly code: string };
 
 /** The block that orders a statement. */
@@ -133,12 +133,10 @@ function publish(
 }
 
 function withSlot(lane: LaneState, place: number, slot: Slot): LaneState {
-  const slots = lane.slots.slice();
-  slots[place] = slot;
-  return { ...lane, slots };
+  return { ...lane, slots: lane.slots.with(place, slot) };
 }
 
-function refused(line: string, name: string): Ordered {
+export function refused(line: string, name: string): Ordered<never> {
   mark(line);
   return { ok: false, code: name };
 }

@@ -3,8 +3,7 @@
 import { mark } from '../assert.ts';
 import { type AbstainClass, abstainClasses } from '../job/statement.ts';
 import { isSampled, waveSize } from '../sampling/plan.ts';
-import type { WaveDraw } from './common.ts';
-import { laneSlotCountMax, laneTable } from './common.ts';
+import { laneSlotCountMax, laneTable, type WaveDraw } from './common.ts';
 import { type LaneRules, type LaneState, lastWave, type Slot, type Wave } from './lane.ts';
 import { commitsSuffice, distinctSeats, isSealed, leadingVotes, ripeNames } from './votes.ts';
 
@@ -130,12 +129,12 @@ export function endBlock(lane: LaneState, rules: LaneRules, block: BlockEnd): La
     : endNames(lane, rules, wave, block);
 }
 
-function ended(
-  lane: LaneState,
+export function ended<Lane extends Pick<LaneState, 'outcome' | 'closed'>>(
+  lane: Lane,
   line: string,
   outcome: LaneState['outcome'],
   height: number,
-): LaneState {
+): Lane {
   mark(line);
   return { ...lane, outcome, closed: height };
 }
@@ -241,7 +240,9 @@ export function abstainedWhy(
   return among.find(isCommon) ?? null;
 }
 
+type LaneInWaves = Pick<LaneState, 'outcome'> & { readonly waves: readonly Pick<Wave, 'closed'>[] };
+
 /** Whether the lane waits for the draw of its next wave. */
-export function awaitsDraw(lane: LaneState): boolean {
+export function awaitsDraw(lane: LaneInWaves): boolean {
   return lane.outcome === 'open' && lane.waves.length > 0 && lastWave(lane).closed !== null;
 }

@@ -3,7 +3,7 @@
 import { mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
 import { claimProof, type LaneClaim } from '../job/statement.ts';
-import { laneTable } from './common.ts';
+import { isReopened, laneTable } from './common.ts';
 import { acceptedClaim, type LaneRules, type LaneState, type Slot } from './lane.ts';
 
 /** A predicate that selects the slots to count. */
@@ -18,7 +18,7 @@ type Counts = (slot: Slot) => boolean;
  * @see spec/protocol/lanes.md H12, H13
  */
 export function isEnough(lane: LaneState, rules: LaneRules, counts: Counts): boolean {
-  if (lane.waves.some(({ reopened }) => reopened)) {
+  if (isReopened(lane)) {
     mark('H13');
     return distinctSeats(lane, counts) > rules.adversarial;
   }
@@ -33,7 +33,10 @@ export function isEnough(lane: LaneState, rules: LaneRules, counts: Counts): boo
 }
 
 /** The number of distinct seats among the selected slots. */
-export function distinctSeats({ slots }: LaneState, counts: Counts): number {
+export function distinctSeats<AnySlot extends Pick<Slot, 'seat'>>(
+  { slots }: { readonly slots: readonly AnySlot[] },
+  counts: (slot: AnySlot) => boolean,
+): number {
   return new Set(slots.filter(counts).map(({ seat }) => seat)).size;
 }
 

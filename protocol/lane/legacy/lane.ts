@@ -14,7 +14,6 @@
  * The rules are in spec/protocol/legacy.md.
  */
 
-import { assert } from '../../assert.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import {
   bool,
@@ -36,6 +35,7 @@ import {
   waveCountMax,
 } from '../../params.ts';
 import { laneOutcomes, laneSlotCountMax, logEntryShape } from '../common.ts';
+import type { SlotVerdict } from '../votes.ts';
 
 /** A slot has at most three messages: commit, reveal, open. */
 const logEntryCountMax = laneSlotCountMax * 3;
@@ -114,46 +114,16 @@ export const emptyLegacyLane: LegacyLane = {
   log: [],
 };
 
-/** The current wave, or the last one. */
-export function currentWave(lane: LegacyLane): LegacyWave {
-  const wave = lane.waves.at(-1);
-  assert(wave !== undefined, 'a drawn lane has a wave');
-  return wave;
-}
-
-/** A seat's slot in a wave, with its index in the public order; null if the seat was not drawn. */
-export function findSlot(
-  lane: LegacyLane,
-  wave: number,
-  seat: number,
-): { readonly slot: LegacySlot; readonly place: number } | null {
-  const place = lane.slots.findIndex((slot) => slot.wave === wave && slot.seat === seat);
-  return place < 0 ? null : { slot: lane.slots[place]!, place };
-}
-
 /** Whether a slot's claim counts as a vote: it was revealed and, if required, opened. */
 export function slotVotes(slot: LegacySlot): boolean {
   return slot.claim !== null && !slot.equivocated && (slot.wave === 0 || slot.opened);
-}
-
-/** Copies a list with one entry replaced. */
-export function replaced<T>(values: readonly T[], place: number, value: T): readonly T[] {
-  const copy = values.slice();
-  copy[place] = value;
-  return copy;
 }
 
 /**
  * The final status of a seat's slot. It is information for users and receipts, not evidence of
  * misbehavior.
  */
-export type LegacySlotVerdict =
-  | 'agreed'
-  | 'dissenting'
-  | 'silent'
-  | 'abstaining'
-  | 'equivocating'
-  | 'unopened';
+export type LegacySlotVerdict = Exclude<SlotVerdict, 'unproven'> | 'unopened';
 
 export function legacySlotVerdict(slot: LegacySlot, accepted: number | null): LegacySlotVerdict {
   if (slot.equivocated) return 'equivocating';

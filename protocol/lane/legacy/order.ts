@@ -1,6 +1,6 @@
 /** Applies one ordered statement to a lane, or returns why it is refused. */
 
-import { verifyOpening } from '../../algebra/legacy/transcript.ts';
+import { type SubtaskSize, verifyOpening } from '../../algebra/legacy/transcript.ts';
 import { AssertionError, code, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { hash } from '../../crypto/hash.ts';
@@ -18,12 +18,8 @@ import {
 import { blobCid } from '../../merkle/blob.ts';
 import { openedItemCount } from '../../params.ts';
 import { type CommonLaneRules, laneFuelMax, sameClaim } from '../common.ts';
-import { findSlot, type LegacyLane, type LegacySlot, type LegacyWave, replaced } from './lane.ts';
-
-/** The lane with the statement applied, or the code of the refusal. */
-export type LegacyOrdered =
-  | { readonly ok: true; readonly lane: LegacyLane }
-  | { readonly ok: false; readonly code: string };
+import { type Ordered, refused } from '../order.ts';
+import type { LegacyLane, LegacySlot, LegacyWave } from './lane.ts';
 
 /**
  * Orders one statement at a height. Its job, lane and signature have been checked by the caller.
@@ -35,23 +31,17 @@ export function orderLegacyStatement(
   statement: Statement,
   message: Uint8Array,
   height: number,
-): LegacyOrdered {
+): Ordered<LegacyLane> {
   if (lane.outcome !== 'open') return refused('A1', 'LANE_CLOSED');
-  const wave = lane.waves[statement.wave];
-  const found = findSlot(lane, statement.wave, statement.seat);
-  if (wave === undefined || found === null || !sameBytes(wave.drawId, statement.drawId))
+  const { seat, wave: number, kind } = statement;
+  const wave = lane.waves[number];
+  const place = lane.slots.findIndex((slot) => slot.wave === number && slot.seat === seat);
+  if (wave === undefined || place < 0 || !sameBytes(wave.drawId, statement.drawId))
     return refused('A2', 'LANE_NOT_DRAWN');
-  const { slot, place } = found;
-  const change = changeSlot(lane, rules, wave, slot, statement, height);
+  const change = changeSlot(lane, rules, wave, lane.slots[place]!, statement, height);
   if (typeof change === 'string') return { ok: false, code: change };
-  const entry = {
-    kind: statement.kind,
-    seat: statement.seat,
-    wave: statement.wave,
-    height,
-    message,
-  };
-  const slots = replaced(lane.slots, place, change.slot);
+  const entry = { kind, seat, wave: number, height, message };
+  const slots = lane.slots.with(place, change.slot);
   return {
     ok: true,
     lane: { ...lane, slots, claims: change.claims ?? lane.claims, log: [...lane.log, entry] },
@@ -145,11 +135,7 @@ function openSlot(
   if (wave.closed !== null) return code('A20', 'LANE_OPENING_LATE');
   const { saltKey, workRoot } = slot;
   const picked = pickedItems(wave.openingBeacon, wave.drawId, slot.seat, rules);
-  const subtasks = laneSubtasks(rules.subtasks, rules.lanes, rules.lane);
-  const sizes = subtasks.map((subtask) => ({
-    subtask,
-    ...subtaskItems(rules.items, rules.subtasks, subtask),
-  }));
+  const sizes = subtaskSizes(rules);
   // A claim with a value says that no item failed, so an opening that shows a failure is wrong.
   const succeeded = lane.claims[slot.claim]!.valueCid !== null;
   const fits =
@@ -164,15 +150,19 @@ function openSlot(
   return { slot: { ...slot, opened: true } };
 }
 
-function refused(line: string, code: string): LegacyOrdered {
-  mark(line);
-  return { ok: false, code };
-}
-
 // Pick the items that a seat of a later wave must open.
 
 /** An item of a subtask, by its index in the job. */
 export type ItemPick = { readonly subtask: number; readonly item: number };
+
+type LaneGeometry = Pick<CommonLaneRules, 'items' | 'subtasks' | 'lanes' | 'lane'>;
+
+function subtaskSizes({ items, subtasks, lanes, lane }: LaneGeometry): readonly SubtaskSize[] {
+  return laneSubtasks(subtasks, lanes, lane).map((subtask) => ({
+    subtask,
+    ...subtaskItems(items, subtasks, subtask),
+  }));
+}
 
 /**
  * Distinct items of the lane, chosen by a beacon that was unknown when the seat committed.
@@ -182,18 +172,9 @@ export function pickedItems(
   beacon: Uint8Array,
   drawId: Uint8Array,
   seat: number,
-  geometry: {
-    readonly items: number;
-    readonly subtasks: number;
-    readonly lanes: number;
-    readonly lane: number;
-  },
+  geometry: LaneGeometry,
 ): readonly ItemPick[] {
-  const subtasks = laneSubtasks(geometry.subtasks, geometry.lanes, geometry.lane);
-  const ranges = subtasks.map((subtask) => ({
-    subtask,
-    ...subtaskItems(geometry.items, geometry.subtasks, subtask),
-  }));
+  const ranges = subtaskSizes(geometry);
   const total = ranges.reduce((sum, { first, end }) => sum + end - first, 0);
   mark('A23');
   const chance = stream(hash('opening', beacon, drawId, seat));
@@ -205,10 +186,6 @@ export function pickedItems(
       if (left < end - first) return { subtask, item: first + left };
       left -= end - first;
     }
-    return unreachablePlace(place);
+    throw new AssertionError(`item place ${place} lies in the lane`);
   });
-}
-
-function unreachablePlace(place: number): never {
-  throw new AssertionError(`item place ${place} lies in the lane`);
 }

@@ -10,14 +10,10 @@ import {
   laneTable,
   type WaveDraw,
 } from '../common.ts';
-import {
-  currentWave,
-  type LegacyLane,
-  type LegacySlot,
-  type LegacyWave,
-  replaced,
-  slotVotes,
-} from './lane.ts';
+import { lastWave } from '../lane.ts';
+import { ended } from '../phases.ts';
+import { distinctSeats } from '../votes.ts';
+import { type LegacyLane, type LegacySlot, type LegacyWave, slotVotes } from './lane.ts';
 import { acceptableClaims, leadingClaim } from './votes.ts';
 
 /**
@@ -77,9 +73,8 @@ export function drawLegacyWave(
   mark('A38');
   // All earlier waves are closed, so none of their slots can be opened anymore.
   const counted = new Set(lane.slots.filter(slotVotes).map((slot) => slot.seat));
-  const waves = replaced(opened.waves, number, { ...wave, reopened: true });
   return withSlots(
-    { ...opened, waves },
+    withLastWave(opened, { reopened: true }),
     draw.order.filter((seat) => !counted.has(seat)),
   );
 }
@@ -124,32 +119,24 @@ export function endLegacyBlock(
   if (lane.outcome !== 'open' || lane.waves.length === 0) return lane;
   const seen = seeOpeningBeacons(lane, block);
   const acceptable = acceptableClaims(seen, rules);
-  if (acceptable.length > 1) return closed(seen, 'A27', 'contradiction', block.height);
+  if (acceptable.length > 1) return ended(seen, 'A27', 'contradiction', block.height);
   if (acceptable.length === 1) {
-    const accepted = closed(seen, 'A28', 'accepted', block.height);
+    const accepted = ended(seen, 'A28', 'accepted', block.height);
     return { ...accepted, accepted: acceptable[0]! };
   }
-  if (abstainedClass(seen, rules) !== null) return closed(seen, 'A29', 'abstained', block.height);
+  if (abstainedClass(seen, rules) !== null) return ended(seen, 'A29', 'abstained', block.height);
   return followPhases(seen, rules, block);
 }
 
-function closed(
-  lane: LegacyLane,
-  line: string,
-  outcome: LegacyLane['outcome'],
-  height: number,
-): LegacyLane {
-  mark(line);
-  return { ...lane, outcome, closed: height };
+function withLastWave(lane: LegacyLane, changes: Partial<LegacyWave>): LegacyLane {
+  return { ...lane, waves: lane.waves.with(-1, { ...lastWave(lane), ...changes }) };
 }
 
 function seeOpeningBeacons(lane: LegacyLane, block: LegacyBlockEnd): LegacyLane {
-  const place = lane.waves.length - 1;
-  const wave = lane.waves[place]!;
+  const wave = lastWave(lane);
   if (wave.commitClose === null || wave.commitClose + 1 !== block.height) return lane;
   mark('A26');
-  const waves = replaced(lane.waves, place, { ...wave, openingBeacon: block.beacon });
-  return { ...lane, waves };
+  return withLastWave(lane, { openingBeacon: block.beacon });
 }
 
 /** The first class in which more than K distinct seats of the lane abstained, over all waves. */
@@ -157,16 +144,14 @@ export function abstainedClass(
   lane: LegacyLane,
   rules: { readonly adversarial: number },
 ): AbstainClass | null {
-  const isCommon = (name: AbstainClass): boolean => {
-    const seats = lane.slots.filter((slot) => slot.abstained === name).map((slot) => slot.seat);
-    return new Set(seats).size > rules.adversarial;
-  };
+  const isCommon = (name: AbstainClass): boolean =>
+    distinctSeats(lane, ({ abstained }) => abstained === name) > rules.adversarial;
   return abstainClasses.find(isCommon) ?? null;
 }
 
 function followPhases(lane: LegacyLane, rules: CommonLaneRules, block: LegacyBlockEnd): LegacyLane {
   const place = lane.waves.length - 1;
-  const wave = currentWave(lane);
+  const wave = lastWave(lane);
   if (wave.closed !== null) return lane;
   if (wave.commitClose === null) {
     const responded = lane.slots
@@ -175,25 +160,19 @@ function followPhases(lane: LegacyLane, rules: CommonLaneRules, block: LegacyBlo
     if (responded) mark('A30');
     else if (!phaseOver(wave.commitByMs, wave.base + 1, rules, block)) return lane;
     else mark('A31');
-    const waves = replaced(lane.waves, place, {
-      ...wave,
-      commitClose: block.height,
-      commitCloseView: block.view,
-    });
-    return { ...lane, waves };
+    return withLastWave(lane, { commitClose: block.height, commitCloseView: block.view });
   }
   if (wave.revealClose === null) {
     if (!phaseOver(wave.revealByMs, wave.commitClose, rules, block)) return lane;
     mark('A32');
-    const waves = replaced(lane.waves, place, { ...wave, revealClose: block.height });
-    return { ...lane, waves };
+    return withLastWave(lane, { revealClose: block.height });
   }
   if (!phaseOver(wave.closeMs, wave.revealClose, rules, block)) return lane;
-  const waves = replaced(lane.waves, place, { ...wave, closed: block.height });
+  const closed = withLastWave(lane, { closed: block.height });
   if (lane.waves.length >= rules.waves || lane.slots.length + rules.seats > laneSlotCountMax)
-    return { ...closed(lane, 'A34', 'expired', block.height), waves };
+    return ended(closed, 'A34', 'expired', block.height);
   mark('A33');
-  return { ...lane, waves };
+  return closed;
 }
 
 /** A phase ends at its deadline, and not before f + 1 distinct leaders have had a block in it. */
@@ -204,11 +183,6 @@ function phaseOver(
   block: LegacyBlockEnd,
 ): boolean {
   return block.timeMs >= deadlineMs && block.leadersSince(start) > rules.faulty;
-}
-
-/** Whether the lane awaits a draw from the block after the one that closed its wave. */
-export function awaitsWave(lane: LegacyLane): boolean {
-  return lane.outcome === 'open' && lane.waves.length > 0 && currentWave(lane).closed !== null;
 }
 
 /** Units of fuel that one execution of a lane is paid for. */

@@ -2,7 +2,8 @@
 
 import { mark } from '../../assert.ts';
 import { type CommonLaneRules, isReopened, laneTable } from '../common.ts';
-import { type LegacyLane, type LegacySlot, slotVotes } from './lane.ts';
+import { distinctSeats } from '../votes.ts';
+import { type LegacyLane, slotVotes } from './lane.ts';
 
 /**
  * The claims that are acceptable now: for some prefix of the public order, `votes >= needed(d)`, where
@@ -18,7 +19,7 @@ export function acceptableClaims(lane: LegacyLane, rules: CommonLaneRules): read
   if (isReopened(lane)) {
     mark('A25');
     return lane.claims.flatMap((_, claim) =>
-      distinctVoters(lane.slots, claim) > rules.adversarial ? [claim] : [],
+      distinctVoters(lane, claim) > rules.adversarial ? [claim] : [],
     );
   }
   mark('A24');
@@ -34,10 +35,8 @@ export function acceptableClaims(lane: LegacyLane, rules: CommonLaneRules): read
   return [...lane.claims.keys()].filter((claim) => acceptable.has(claim));
 }
 
-function distinctVoters(slots: readonly LegacySlot[], claim: number): number {
-  const voters = new Set<number>();
-  for (const slot of slots) if (slotVotes(slot) && slot.claim === claim) voters.add(slot.seat);
-  return voters.size;
+export function distinctVoters(lane: LegacyLane, claim: number): number {
+  return distinctSeats(lane, (slot) => slotVotes(slot) && slot.claim === claim);
 }
 
 /**
@@ -52,7 +51,7 @@ export function leadingClaim(lane: LegacyLane): {
   let best: number | null = null;
   let votes = 0;
   for (const claim of lane.claims.keys()) {
-    const count = distinctVoters(lane.slots, claim);
+    const count = distinctVoters(lane, claim);
     if (count > votes) [best, votes] = [claim, count];
   }
   return { claim: best, votes, others: lane.slots.length - votes };

@@ -14,8 +14,8 @@
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
 import { messageHash } from '../../job/statement.ts';
+import { lastWave } from '../../lane/lane.ts';
 import {
-  currentWave,
   emptyLegacyLane,
   type LegacyLane,
   type LegacySlot,
@@ -25,11 +25,11 @@ import {
 import { orderLegacyStatement } from '../../lane/legacy/order.ts';
 import {
   abstainedClass,
-  awaitsWave,
   drawLegacyWave,
   endLegacyBlock,
   legacyLaneFuel,
 } from '../../lane/legacy/phases.ts';
+import { awaitsDraw } from '../../lane/phases.ts';
 import { cutLane, laneCut } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
@@ -106,8 +106,8 @@ export function drawLegacyWaves(
     if (record.plan === null) continue;
     for (let lane = 0; lane < record.plan.lanes; lane++) {
       const state = legacyLaneEntry(cursor, id, lane).existing();
-      if (!awaitsWave(state)) continue;
-      const { closed, commitClose: height, commitCloseView: view } = currentWave(state);
+      if (!awaitsDraw(state)) continue;
+      const { closed, commitClose: height, commitCloseView: view } = lastWave(state);
       assert(closed === block.parent.height, 'a lane waits one block for its next wave');
       mark('L20');
       const wave = state.waves.length;

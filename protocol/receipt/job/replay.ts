@@ -1,7 +1,7 @@
 /** Replays the log of a lane, block by block. */
 import { mark } from '../../assert.ts';
 import { messageHash } from '../../job/statement.ts';
-import { emptyLane, type LaneRules, type LaneState } from '../../lane/lane.ts';
+import { emptyLane, type LaneRules } from '../../lane/lane.ts';
 import { orderStatement } from '../../lane/order.ts';
 import { awaitsDraw, drawWave, endBlock } from '../../lane/phases.ts';
 import { slotVerdicts } from '../../lane/votes.ts';
@@ -27,24 +27,16 @@ function rulesOf({ id, record, parameters, lane }: RecordedLane): LaneRules {
   return rulesOfLane(id, record, parameters, lane);
 }
 
-/** @see spec/protocol/receipt.md V71 */
-function replay(lane: RecordedLane, input: ReplayInput): ReplayedLane | string {
-  mark('V71');
-  const rules = rulesOf(lane);
-  const state = replayLane(rules, input);
-  if (typeof state === 'string') return state;
-  const verdicts = slotVerdicts(state, rules);
-  const seats = state.slots.map(({ seat, wave }, at) => ({ seat, wave, verdict: verdicts[at]! }));
-  return { closed: closeLane(state), waves: state.waves, seats };
-}
-
 /**
  * The heights at which a phase timed out are taken from the record; everything else follows
  * from the log.
- * @see spec/protocol/receipt.md V72
+ * @see spec/protocol/receipt.md V71, V72
  */
-function replayLane(rules: LaneRules, { closed, log, drawOf }: ReplayInput): LaneState | string {
+function replay(recorded: RecordedLane, input: ReplayInput): ReplayedLane | string {
+  mark('V71');
   mark('V72');
+  const { closed, log, drawOf } = input;
+  const rules = rulesOf(recorded);
   let lane = drawWave(emptyLane, rules, drawOf(0), 0);
   let at = 0;
   for (const height of eventHeights(closed, log)) {
@@ -69,5 +61,12 @@ function replayLane(rules: LaneRules, { closed, log, drawOf }: ReplayInput): Lan
     lane = endBlock(lane, rules, { height, timeMs: 0, isOver: ({ kind }) => ends[kind] });
     if (lane.outcome !== 'open') break;
   }
-  return at === log.length ? lane : refused('REPLAY_REST');
+  if (at !== log.length) return refused('REPLAY_REST');
+  const verdicts = slotVerdicts(lane, rules);
+  const seats = lane.slots.map(({ seat, wave }, place) => ({
+    seat,
+    wave,
+    verdict: verdicts[place]!,
+  }));
+  return { closed: closeLane(lane), waves: lane.waves, seats };
 }

@@ -12,13 +12,10 @@ import {
   type Statement,
 } from '../../../protocol/job/statement.ts';
 import type { CommonLaneRules } from '../../../protocol/lane/common.ts';
-import { emptyLegacyLane, findSlot, type LegacyLane } from '../../../protocol/lane/legacy/lane.ts';
-import {
-  type LegacyOrdered,
-  orderLegacyStatement,
-  pickedItems,
-} from '../../../protocol/lane/legacy/order.ts';
+import { emptyLegacyLane, type LegacyLane } from '../../../protocol/lane/legacy/lane.ts';
+import { orderLegacyStatement, pickedItems } from '../../../protocol/lane/legacy/order.ts';
 import { drawLegacyWave, endLegacyBlock } from '../../../protocol/lane/legacy/phases.ts';
+import type { Ordered } from '../../../protocol/lane/order.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { ratio } from '../../../protocol/ratio.ts';
 import { type Lie, simulatedLimits, simulateLane } from '../../simulation/lane.ts';
@@ -89,7 +86,7 @@ export class LaneScene {
   }
 
   /** Offers a statement to the lane, which records it if the rules allow it. */
-  say(statement: Statement): LegacyOrdered {
+  say(statement: Statement): Ordered<LegacyLane> {
     const signature = network.keys(statement.seat).sign(this.job);
     const message = messageHash({ statement, signature });
     const ordered = orderLegacyStatement(this.lane, this.rules, statement, message, this.height);
@@ -190,11 +187,11 @@ export class LaneScene {
   }
 
   slot(seat: number, wave = this.wave) {
-    return findSlot(this.lane, wave, seat)!.slot;
+    return this.lane.slots.find((slot) => slot.wave === wave && slot.seat === seat)!;
   }
 }
 
 /** The code of a refusal, or null. */
-export function codeOf(ordered: LegacyOrdered): string | null {
+export function codeOf(ordered: Ordered<LegacyLane>): string | null {
   return ordered.ok ? null : ordered.code;
 }

@@ -6,11 +6,11 @@ import type { CommonLaneRules } from '../../../lane/common.ts';
 import { emptyLegacyLane, type LegacyLane, legacySlotVerdict } from '../../../lane/legacy/lane.ts';
 import { orderLegacyStatement } from '../../../lane/legacy/order.ts';
 import {
-  awaitsWave,
   drawLegacyWave,
   endLegacyBlock,
   type LegacyBlockEnd,
 } from '../../../lane/legacy/phases.ts';
+import { awaitsDraw } from '../../../lane/phases.ts';
 import { type ClosedLane, commonLaneRules } from '../../../ledger/job-record.ts';
 import { closeLegacyLane } from '../../../ledger/legacy/jobs.ts';
 import {
@@ -61,18 +61,12 @@ function replay(recorded: RecordedLane, input: ReplayInput): ReplayedLane | stri
   for (const height of eventHeights(closed, log)) {
     const next = closed.waves[lane.waves.length];
     if (next !== undefined && next.base === height - 1) {
-      if (!awaitsWave(lane)) return refused('REPLAY_WAVE');
+      if (!awaitsDraw(lane)) return refused('REPLAY_WAVE');
       lane = drawLegacyWave(lane, rules, drawOf(lane.waves.length));
     }
     for (let entry = log[at]; entry?.height === height; entry = log[++at]) {
-      const { statement } = entry.signed;
-      const ordered = orderLegacyStatement(
-        lane,
-        rules,
-        statement,
-        messageHash(entry.signed),
-        height,
-      );
+      const message = messageHash(entry.signed);
+      const ordered = orderLegacyStatement(lane, rules, entry.signed.statement, message, height);
       if (!ordered.ok) return refused(ordered.code);
       lane = ordered.lane;
     }

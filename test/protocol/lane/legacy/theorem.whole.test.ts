@@ -12,12 +12,9 @@ import {
   type LegacySlot,
   slotVotes,
 } from '../../../../protocol/lane/legacy/lane.ts';
-import {
-  awaitsWave,
-  drawLegacyWave,
-  endLegacyBlock,
-} from '../../../../protocol/lane/legacy/phases.ts';
+import { drawLegacyWave, endLegacyBlock } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims } from '../../../../protocol/lane/legacy/votes.ts';
+import { awaitsDraw } from '../../../../protocol/lane/phases.ts';
 import { compare, type Ratio, ratio, zero } from '../../../../protocol/ratio.ts';
 import { drawBudget } from '../../../../protocol/sampling/plan.ts';
 import { divide } from '../../../support/divide.ts';
@@ -297,7 +294,7 @@ test('a lane always ends, regardless of its seats and leaders', () => {
       let timeMs = rules.drawnMs;
       for (let height = 12; lane.outcome === 'open'; height++) {
         expect(height).toBeLessThan(2_000);
-        if (awaitsWave(lane)) lane = nextWave(lane, rules, 3);
+        if (awaitsDraw(lane)) lane = nextWave(lane, rules, 3);
         const { roll, leaders } = stream.next().value;
         const at = lane.slots.findIndex(({ wave }) => wave === lane.waves.length - 1) + roll;
         const slot = lane.slots[at];

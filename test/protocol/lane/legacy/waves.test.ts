@@ -15,8 +15,9 @@ import {
   legacyLaneCodec,
   legacySlotVerdict,
 } from '../../../../protocol/lane/legacy/lane.ts';
-import { awaitsWave, endLegacyBlock, waveTimes } from '../../../../protocol/lane/legacy/phases.ts';
+import { endLegacyBlock, waveTimes } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims, leadingClaim } from '../../../../protocol/lane/legacy/votes.ts';
+import { awaitsDraw } from '../../../../protocol/lane/phases.ts';
 import { ratio } from '../../../../protocol/ratio.ts';
 import { waveTable } from '../../../../protocol/sampling/plan.ts';
 import {
@@ -78,7 +79,7 @@ describe('phases', () => {
     const shown = phase(revealByMs, c, () => wave().revealClose);
     phase(endMs, shown, () => wave().closed);
     expect(new Set(asked)).toEqual(new Set([base + 1, c, shown]));
-    expect(awaitsWave(scene.lane)).toBe(true);
+    expect(awaitsDraw(scene.lane)).toBe(true);
     // A lane that is waiting for its draw does not change.
     const before = scene.lane;
     scene.end({ timeMs: endMs * 2 });
@@ -94,7 +95,7 @@ describe('phases', () => {
     expect(codeOf(scene.say(scene.abstain(4)))).toBe('LANE_CLOSED');
     expect(codeOf(scene.say(scene.reveal(4)))).toBe('LANE_CLOSED');
     expect(scene.end({ timeMs: 2 ** 47 }).lane).toBe(closed);
-    expect(awaitsWave(closed)).toBe(false);
+    expect(awaitsDraw(closed)).toBe(false);
     expect(legacyLaneCodec.decode(legacyLaneCodec.encode(closed))).toEqual(closed);
   });
 
@@ -273,7 +274,7 @@ describe('waves', () => {
     scene.endWave();
     expect(scene.lane).toMatchObject({ outcome: 'expired', closed: scene.height });
     expect(scene.lane.waves[2]!.closed).toBe(scene.height);
-    expect(awaitsWave(scene.lane)).toBe(false);
+    expect(awaitsDraw(scene.lane)).toBe(false);
   });
 
   test('expire the lane if another wave might not fit in the state', () => {

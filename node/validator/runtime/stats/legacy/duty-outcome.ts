@@ -1,7 +1,7 @@
 /** Describes the outcome of a seat's draws under rules 1, whose seats reveal their claims. */
 
+import { lastWave } from '../../../../../protocol/lane/lane.ts';
 import {
-  currentWave,
   type LegacyLane,
   type LegacySlot,
   type LegacyWave,
@@ -147,7 +147,7 @@ function openStatus(lane: LegacyLane, slot: LegacySlot, wave: LegacyWave): DutyS
   return (
     missedStatus(slot, wave) ?? [
       'revealed',
-      `its picked items are to be opened, until ${clock(currentWave(lane).closeMs)} chain time at least`,
+      `its picked items are to be opened, until ${clock(lastWave(lane).closeMs)} chain time at least`,
     ]
   );
 }
