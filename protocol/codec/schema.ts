@@ -175,12 +175,10 @@ export function list<T>(shape: Shape<T>, max: number, min = 0): Shape<readonly T
   };
 }
 
+export type Fields<T> = { readonly [K in keyof T]: Shape<T[K]> };
+
 /** Named fields, written as an array in the order given here. */
-export function struct<T extends Record<string, unknown>>(
-  fields: {
-    readonly [K in keyof T]: Shape<T[K]>;
-  },
-): Shape<Readonly<T>> {
+export function struct<T extends Record<string, unknown>>(fields: Fields<T>): Shape<Readonly<T>> {
   const names = Object.keys(fields) as (keyof T & string)[];
   return {
     form: { kind: 'struct', layouts: [fields] },
@@ -197,7 +195,6 @@ export function struct<T extends Record<string, unknown>>(
   };
 }
 
-type Fields<T> = { readonly [K in keyof T]: Shape<T[K]> };
 type Extensions<All> = All extends readonly [infer First, ...infer Rest]
   ? { readonly [K in keyof First]?: ShapeOf<First[K]> } & Extensions<Rest>
   : unknown;

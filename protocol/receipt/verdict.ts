@@ -87,6 +87,16 @@ export function findingOf(
   return { check, lane, status, code, because };
 }
 
+/** Returns a function that adds the finding of a check to a list, and returns the check's value. */
+export function reporter<Name>(
+  findings: (Omit<Finding, 'check' | 'lane'> & { readonly check: Name })[],
+) {
+  return <T>(check: Name, { status, code, because, value }: CheckOutcome<T>): T | null => {
+    findings.push({ check, status, code, because });
+    return value;
+  };
+}
+
 /**
  * The verdict, and the code of the finding that decided it; null if verified.
  * @see spec/protocol/receipt.md V55 to V57

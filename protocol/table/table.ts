@@ -20,7 +20,7 @@
  * The rules are in spec/protocol/table.md.
  */
 
-import { gatherTermsOf } from './encoding/change.ts';
+import { gatherInputOf } from './encoding/change.ts';
 import { formatOf } from './encoding/format.ts';
 import type { PageLimits } from './encoding/page.ts';
 import type { Gathered, GatherInput, RoundTerms } from './encoding/rounds.ts';
@@ -48,14 +48,8 @@ export function* runTransition(
   limits?: PageLimits,
 ): TableWork<TransitionResult | { readonly failure: TableFailure }> {
   // The previous patch has no effect on the rows.
-  const terms = gatherTermsOf({ format: formatOf(input), patch: null }, input);
-  let next: GatherInput = {
-    ...terms,
-    root: input.root,
-    batch: input.batch,
-    isEach: input.each !== null,
-    values: [],
-  };
+  const start = { format: formatOf(input), root: input.root, patch: null };
+  let next = gatherInputOf(start, input);
   let sums = { messages: 0, refusals: null as Uint8Array | null, refused: 0 };
   for (let round = 1; ; round++) {
     const { gathered } = yield* gather(next, limits);
@@ -74,12 +68,7 @@ export function* runTransition(
     const blobs: Uint8Array[] = [];
     for (const [part, cid] of parts.entries())
       blobs.push((yield* stepParts([{ part, cid }], own, limits)).value);
-    next = {
-      ...terms,
-      root,
-      batch: null,
-      isEach: false,
-      values: yield* blobsOf({ kind: 'write', of: 'other', blobs }),
-    };
+    const values = yield* blobsOf({ kind: 'write', of: 'other', blobs });
+    next = gatherInputOf(start, input, { root, values });
   }
 }

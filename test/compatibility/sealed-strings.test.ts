@@ -109,7 +109,7 @@ describe('tables', () => {
         'trie/patch.ts',
         'trie/gather.ts',
         'part.ts',
-        'format-rules.ts',
+        'format.ts',
       ].map(detailsIn),
     ).toEqual([
       [

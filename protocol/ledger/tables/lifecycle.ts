@@ -3,7 +3,7 @@
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { jobId } from '../../job/job.ts';
-import { gatherTermsOf } from '../../table/encoding/change.ts';
+import { gatherInputOf } from '../../table/encoding/change.ts';
 import { orderFuelMax } from '../../table/encoding/orders.ts';
 import { roundCountMax, type TableSize } from '../../table/encoding/rounds.ts';
 import { tableFailure } from '../../table/failure.ts';
@@ -88,19 +88,9 @@ function beginBatch(
   store.queue(table).set(rest.length > 0 ? rest : null);
   releaseOrders(orderStore(ledger.cursor, table), request.writer, 0);
   const head = store.head(table).existing();
-  const input = {
-    root: head.root,
-    batch: request.batch,
-    isEach: request.each !== null,
-    values: [],
-    ...gatherTermsOf(head, request),
-  };
-  goOn(
-    ledger,
-    newRun(ledger, request),
-    head,
-    gatherTask(ledger, table, head, input, request.batch?.bytes ?? 0),
-  );
+  const input = gatherInputOf(head, request);
+  const task = gatherTask(ledger, table, head, input, request.batch?.bytes ?? 0);
+  goOn(ledger, newRun(ledger, request), head, task);
 }
 
 /** Makes a task the next task of a run. */

@@ -184,10 +184,8 @@ export function endGroup(
   const store = orderStore(ledger.cursor, table);
   const group = store.group().get();
   if (group === null) return;
-  const {
-    terms: { timeMs },
-    result,
-  } = group;
+  const { result } = group;
+  const { timeMs } = group.terms;
   const head = tableStore(ledger.cursor).head(table).existing();
   const orders = group.orders
     .slice(0, result?.results.length)

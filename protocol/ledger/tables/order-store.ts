@@ -32,8 +32,7 @@ import {
 } from '../../table/encoding/orders.ts';
 import { countShape } from '../../table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../table/limits.ts';
-import type { StateCursor } from '../state.ts';
-import { uint64Big } from '../state.ts';
+import { type StateCursor, uint64Big } from '../state.ts';
 import { queuedCountMax, transitionShape } from './store.ts';
 
 /** The number of waiting orders that one entry of the state lists. */

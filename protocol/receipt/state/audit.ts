@@ -34,6 +34,7 @@ import {
   type Finding,
   fails,
   holds,
+  reporter,
   skips,
   verdictOf,
 } from '../verdict.ts';
@@ -98,13 +99,7 @@ export function auditStateProof(
   { suite = portableSuite, nowMs, trace }: StateAuditOptions = {},
 ): StateAudit {
   const findings: StateFinding[] = [];
-  const report = <T>(
-    check: StateCheck,
-    { status, code, because, value }: CheckOutcome<T>,
-  ): T | null => {
-    findings.push({ check, status, code, because });
-    return value;
-  };
+  const report = reporter(findings);
   const proof = report('proof', readProof(bytes));
   const network = proof && report('network', checkNetwork(proof, trust, suite));
   const finality =

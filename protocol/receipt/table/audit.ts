@@ -50,6 +50,7 @@ import {
   cannotTell,
   fails,
   holds,
+  reporter,
   skips,
   verdictOf,
 } from '../verdict.ts';
@@ -136,33 +137,22 @@ export function auditTableProof(
   options: StateAuditOptions = {},
 ): TableAuditOf<TaggedProof> {
   const findings: TableFinding[] = [];
-  const report = <T>(
-    check: TableFinding['check'],
-    { value, ...finding }: CheckOutcome<T> = skips(
-      'AUDIT_NOT_REACHED',
-      'not checked, because an earlier check did not pass',
-    ),
-  ): T | null => {
-    findings.push({ check, ...finding });
-    return value;
-  };
+  const report = reporter(findings);
+  const skipped = skips('AUDIT_NOT_REACHED', 'not checked, because an earlier check did not pass');
   const file = report('file', readFile(bytes));
   const state = file && auditStateProof(file.state, trust, options);
   findings.push(...(state?.findings ?? []));
-  let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : undefined);
+  let shown = report('table', state?.proved ? checkEntry(file!, state.proved) : skipped);
   const about = file?.about;
   if (about && isAboutHead(about))
-    shown = report(
-      'row',
-      shown?.kind === 'row' ? checkRows(shown, about, options.trace) : undefined,
-    );
+    shown = report('row', shown?.kind === 'row' ? checkRows(shown, about, options.trace) : skipped);
   if (about?.kind === 'outcome')
     shown = report(
       'outcome',
-      shown?.kind === 'transition' ? checkMessage(shown, about, options.trace) : undefined,
+      shown?.kind === 'transition' ? checkMessage(shown, about, options.trace) : skipped,
     );
   const terms = shown && tableTerms(shown, state!.proof!.final.version!);
-  report('policy', terms ? checkTerms(terms, trust!.policy) : undefined);
+  report('policy', terms ? checkTerms(terms, trust!.policy) : skipped);
   const { verdict, code } = verdictOf(findings);
   return { findings, verdict, code, state, proved: verdict === 'verified' ? shown : null };
 }
@@ -292,18 +282,11 @@ function checkRows(
   about: About<'row' | 'trieRow' | 'range'>,
   trace: ProofTrace | undefined,
 ): CheckOutcome<TaggedProof> {
-  if (about.kind !== 'range') return checkRow(shown, about, trace);
   const { table, head } = shown;
-  const { value, ...outcome } = checkRange(head.root, about.range, about.witness, trace);
-  return { ...outcome, value: value && { kind: 'range', table, head, ...value } };
-}
-
-function checkRow(
-  shown: Extract<TaggedProof, { kind: 'row' }>,
-  about: About<'row' | 'trieRow'>,
-  trace: ProofTrace | undefined,
-): CheckOutcome<TaggedProof> {
-  const { head } = shown;
+  if (about.kind === 'range') {
+    const { value, ...outcome } = checkRange(head.root, about.range, about.witness, trace);
+    return { ...outcome, value: value && { kind: 'range', table, head, ...value } };
+  }
   if (about.kind === 'row') {
     const { value, ...outcome } = checkPage(head, about, trace);
     return { ...outcome, value: value && { ...shown, ...value } };

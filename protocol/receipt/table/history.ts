@@ -28,6 +28,7 @@ import {
   cannotTell,
   fails,
   holds,
+  reporter,
   verdictOf,
 } from '../verdict.ts';
 import { headOfEntry, headTerms, recordOfEntry, type TableFinding } from './audit.ts';
@@ -94,20 +95,14 @@ export function auditTableHistory(
     states.push(auditStateProof(proof, trust, options));
     return states.at(-1)!;
   });
-  const history = read.value;
-  const findings = [finding('file', read)];
+  const findings: TableFinding[] = [];
+  const report = reporter(findings);
+  const history = report('file', read);
   if (history !== null) {
-    for (const outcome of checkClaim(history)) findings.push(finding('table', outcome));
-    findings.push(finding('policy', checkTerms(history.terms, trust!.policy)));
+    for (const outcome of checkClaim(history)) report('table', outcome);
+    report('policy', checkTerms(history.terms, trust!.policy));
   }
   return { findings, ...verdictOf(findings), states, history };
-}
-
-function finding(
-  check: TableFinding['check'],
-  { status, code, because }: CheckOutcome<unknown>,
-): TableFinding {
-  return { check, status, code, because };
 }
 
 function readHistory(

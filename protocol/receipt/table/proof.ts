@@ -16,16 +16,14 @@ import { rowWitnessBytesMax } from './trie-rows.ts';
 
 export const tableProofMagic = 'anwansi-table-proof';
 export const tableProofVersion = 1;
-/** Only the receipts of orders have this version, so that earlier releases can read the other kinds. */
-export const orderReceiptVersion = 2;
-/** The proof of a row in table format 2. Versions 3 and 5 prove several rows (`rows-proof.ts`). */
-const trieRowVersion = 4;
-/** The version of each kind of proof. */
+/** The version of each kind of proof. Versions 3 and 5 prove several rows (`rows-proof.ts`). */
 export const proofVersions = {
   row: tableProofVersion,
   transition: tableProofVersion,
-  order: orderReceiptVersion,
-  trieRow: trieRowVersion,
+  /** Only the receipts of orders have this version, so that earlier releases can read the other kinds. */
+  order: 2,
+  /** The proof of a row in table format 2. */
+  trieRow: 4,
   range: 6,
   outcome: 7,
 } as const;
@@ -36,10 +34,7 @@ const tableProofShape = struct({
   /** A state proof of the table's head (for rows), the transition's record, or the order's entry. */
   state: bytesUpTo(stateProofBytesMax),
   about: union({
-    row: struct({
-      key: sizedText(rowKeyBytesMax, 1),
-      ...pageProofFields,
-    }),
+    row: struct({ key: sizedText(rowKeyBytesMax, 1), ...pageProofFields }),
     transition: struct({}),
     order: struct({}),
     trieRow: struct({ key: sizedText(rowKeyBytesMax, 1), witness: bytesUpTo(rowWitnessBytesMax) }),
@@ -61,12 +56,14 @@ export function isTableProof(bytes: Uint8Array): boolean {
   return frontVersion(bytes, tableProofMagic) !== null;
 }
 
-const front = { magic: tableProofMagic, version: tableProofVersion };
+export function issueTableProof(state: Uint8Array, about: TableProof['about']): Uint8Array {
+  const version = proofVersions[about.kind];
+  return tableProofCodec.encode({ magic: tableProofMagic, version, state, about });
+}
 
 /** @param witness - Shows the key's row or its absence in the head's version, and no other row. */
 export function issueTrieRowProof(state: Uint8Array, key: string, witness: Uint8Array): Uint8Array {
-  const about = { kind: 'trieRow', key, witness } as const;
-  return tableProofCodec.encode({ ...front, version: trieRowVersion, state, about });
+  return issueTableProof(state, { kind: 'trieRow', key, witness });
 }
 
 /** @param witness - Answers the range's query in the head's version, and shows no other row. */
@@ -75,8 +72,7 @@ export function issueRangeProof(
   range: KeyRange,
   witness: Uint8Array,
 ): Uint8Array {
-  const about = { kind: 'range', range, witness } as const;
-  return tableProofCodec.encode({ ...front, version: proofVersions.range, state, about });
+  return issueTableProof(state, { kind: 'range', range, witness });
 }
 
 /** @param state - As in the receipt of the order. @throws InvalidRow */
@@ -87,8 +83,7 @@ export function issueOutcomeProof(
 ): Uint8Array {
   const leaves = outcomeLeaves(lines, outcomes);
   const path = inclusionProof(leaves, line - 1);
-  const about = { kind: 'outcome', line, leaf: leaves[line - 1]!, path } as const;
-  return tableProofCodec.encode({ ...front, version: proofVersions.outcome, state, about });
+  return issueTableProof(state, { kind: 'outcome', line, leaf: leaves[line - 1]!, path });
 }
 
 /** Whether a proof is that of a row, in either format. Its state proof is then that of the head. */
@@ -100,11 +95,10 @@ export function isAboutRow(
 
 /** @param state - A state proof of the transition's record. */
 export function issueTransitionReceipt(state: Uint8Array): Uint8Array {
-  return tableProofCodec.encode({ ...front, state, about: { kind: 'transition' } });
+  return issueTableProof(state, { kind: 'transition' });
 }
 
 /** @param state - A state proof of the entry of an order that has ended. */
 export function issueOrderReceipt(state: Uint8Array): Uint8Array {
-  const version = orderReceiptVersion;
-  return tableProofCodec.encode({ ...front, version, state, about: { kind: 'order' } });
+  return issueTableProof(state, { kind: 'order' });
 }

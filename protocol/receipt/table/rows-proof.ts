@@ -25,8 +25,8 @@ import { stateProofBytesMax } from '../state/proof.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
 import type { ProofTrace } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
-import { type AuditVerdict, type CheckOutcome, fails, holds, verdictOf } from '../verdict.ts';
-import { headOfEntry, recordOfEntry, type TableFinding } from './audit.ts';
+import { type CheckOutcome, fails, holds, reporter, verdictOf } from '../verdict.ts';
+import { headOfEntry, recordOfEntry, type TableAuditOf, type TableFinding } from './audit.ts';
 import { checkPagedRows, pageProofShape } from './legacy/pages.ts';
 import { tableProofCodec, tableProofMagic } from './proof.ts';
 import { checkTrieRows, rowWitnessBytesMax } from './trie-rows.ts';
@@ -128,15 +128,9 @@ export type RowsOfVersion<Head> = ShownVersion<Head> & {
 };
 export type TaggedRows = RowsOfVersion<TableHead>;
 
-export type RowsAuditOf<Proved> = {
-  readonly findings: readonly TableFinding[];
-  readonly verdict: AuditVerdict;
-  /** The code of the deciding finding; null if verified. */
-  readonly code: string | null;
+export type RowsAuditOf<Proved> = Omit<TableAuditOf<Proved>, 'state'> & {
   /** The audits of the one or two state proofs in the file. */
   readonly states: readonly StateAudit[];
-  /** Null unless verified. */
-  readonly proved: Proved | null;
 };
 
 /** Audits a proof of rows offline. Returns an audit for any input. @see spec/protocol/table.md Z90 to Z92 */
@@ -147,13 +141,7 @@ export function auditRowsProof(
 ): RowsAuditOf<TaggedRows> {
   mark('Z90');
   const findings: TableFinding[] = [];
-  const report = <T>(
-    check: TableFinding['check'],
-    { value, ...finding }: CheckOutcome<T>,
-  ): T | null => {
-    findings.push({ check, ...finding });
-    return value;
-  };
+  const report = reporter(findings);
   const decoded = decodeRowsProof(bytes);
   const file = report(
     'file',

@@ -21,6 +21,7 @@ import {
   type Finding,
   fails,
   holds,
+  reporter,
   verdictOf,
 } from '../verdict.ts';
 import {
@@ -66,10 +67,7 @@ export function auditStatement(
   { suite = portableSuite, nowMs, trace }: StateAuditOptions = {},
 ): StatementAudit {
   const findings: StatementAudit['findings'][number][] = [];
-  const report = <T>(check: StatementCheck, { value, ...finding }: CheckOutcome<T>): T | null => {
-    findings.push({ check, ...finding });
-    return value;
-  };
+  const report = reporter(findings);
   const file = report('file', readStatement(bytes));
   const network = file && report('network', checkNetwork(file.seats, trust, suite));
   const finality =

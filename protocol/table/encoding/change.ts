@@ -35,6 +35,7 @@ import {
   cidShape,
   countShape,
   eachShape,
+  type GatherInput,
   messageFuelMax,
   roundBytesMax,
   roundCountMax,
@@ -180,20 +181,32 @@ export function isConversion({
   return isEdit && batch === null && each === null;
 }
 
-/** What each gather of a bulk batch needs to know about the format of the version that it makes. */
-export function gatherTermsOf(
-  table: { readonly format: TableFormat; readonly patch?: Uint8Array | null },
-  request: Pick<TableChangeOf<'apply'>, 'batch' | 'each' | 'isEdit' | 'fuel'>,
-) {
-  const format = isConversion(request) ? 2 : table.format;
+type BulkRequest = Pick<TableChangeOf<'apply'>, 'batch' | 'each' | 'isEdit' | 'fuel'>;
+
+/** The format of the version that a bulk batch makes. */
+export function formatAfter(before: TableFormat, request: BulkRequest): TableFormat {
+  return isConversion(request) ? 2 : before;
+}
+
+/** The input of the first gather of a bulk batch, or with `round`, of the gather after that round. */
+export function gatherInputOf(
+  table: Pick<GatherInput, 'format' | 'root'> & { readonly patch?: Uint8Array | null },
+  request: BulkRequest,
+  round?: Pick<GatherInput, 'root' | 'values'>,
+): GatherInput {
+  const fields = round
+    ? { ...round, batch: null, isEach: false }
+    : { root: table.root, values: [], batch: request.batch, isEach: request.each !== null };
+  const format = formatAfter(table.format, request);
   switch (format) {
     case 1:
-      return { format } as const;
+      return { ...fields, format };
     case 2:
       return {
+        ...fields,
         format,
         fuel: request.isEdit ? 0n : request.fuel,
         patch: table.patch ?? null,
-      } as const;
+      };
   }
 }

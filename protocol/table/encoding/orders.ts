@@ -3,7 +3,6 @@
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
 import { layouts, variant } from '../../codec/layouts.ts';
-import type { Shape } from '../../codec/schema.ts';
 import {
   bigUint,
   bytesUpTo,
@@ -12,6 +11,7 @@ import {
   list,
   nullable,
   oneOf,
+  type Shape,
   type ShapeOf,
   struct,
   uint,

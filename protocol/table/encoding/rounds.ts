@@ -3,13 +3,14 @@
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, sizedText } from '../../codec/common.ts';
 import { layouts, variant } from '../../codec/layouts.ts';
-import type { Shape } from '../../codec/schema.ts';
 import {
   bigUint,
   bool,
+  type Fields,
   fixedBytes,
   list,
   nullable,
+  type Shape,
   type ShapeOf,
   struct,
   text,
@@ -19,6 +20,8 @@ import {
 import { cidBytes, jobLaneCountMax, timeMsMax } from '../../params.ts';
 import { type TableFailure, tableReasonLengthMax } from '../failure.ts';
 import type { TableFormat } from './format.ts';
+
+type ValuesOf<Layout> = { readonly [K in keyof Layout]: ShapeOf<Layout[K]> };
 
 export const tableFailureShape = struct<TableFailure>({
   code: text(64),
@@ -112,9 +115,7 @@ export const partOutputFields = {
   refused: nullable(cidShape),
   bytes: uint(roundBytesMax),
 };
-export type PartOutput = {
-  readonly [K in keyof typeof partOutputFields]: ShapeOf<(typeof partOutputFields)[K]>;
-};
+export type PartOutput = ValuesOf<typeof partOutputFields>;
 export const failedPartShape = struct({ part: partNumberShape, failure: tableFailureShape });
 export type FailedPart = { readonly kind: 'failed' } & ShapeOf<typeof failedPartShape>;
 
@@ -126,18 +127,14 @@ export const tableSizeFields = {
   rows: countShape,
   bytes: countShape,
 };
-export type TableSize = {
-  readonly [K in keyof typeof tableSizeFields]: ShapeOf<(typeof tableSizeFields)[K]>;
-};
+export type TableSize = ValuesOf<typeof tableSizeFields>;
 
 /** In format 2, the value of a job also names the patch that leads to its root, if that is new. */
 export const patchField = { patch: nullable(cidShape) };
 
 /** A struct that describes a new version. In format 2, it ends with the patch. */
 export function withPatchOfFormat<T extends Record<string, unknown>>(
-  fields: {
-    readonly [K in keyof T]: Shape<T[K]>;
-  },
+  fields: Fields<T>,
 ): Shape<Readonly<T> & VersionLayout> {
   return layouts(
     variant(struct(fields), { format: 1 }),

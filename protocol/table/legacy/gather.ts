@@ -35,8 +35,8 @@ const partCostMin = 256 * 1024;
 
 export function* gatherPages(
   { root, batch, isEach, values }: GatherInput,
-  limits: PageLimits,
   meter: GatherMeter,
+  limits: PageLimits,
 ): TableWork<Gathered> {
   const done = yield* readRound(values, steppedCodec);
   let pages = replacePages(

@@ -17,12 +17,14 @@ import { type RoundPart, roundPartCodec } from './rounds.ts';
 /** The number of pages held in memory at once. A call never includes rows from two such groups. */
 const groupPageCount = 64;
 
+export type PagedPartOutput = PartOutput & { readonly pages: readonly TablePage[] };
+
 export function* stepPagedPart(
   cid: Uint8Array,
   round: RoundInput,
-  limits: PageLimits,
   tally: PartTally,
-): TableWork<PartOutput & { readonly pages: readonly TablePage[] }> {
+  limits: PageLimits,
+): TableWork<PagedPartOutput> {
   const [blob] = yield* blobsOf({ kind: 'read', of: 'other', cids: [cid], bytesMax: partBytesMax });
   const part = roundPartCodec.decode(blob!);
   const pages: (readonly TablePage[])[] = [];

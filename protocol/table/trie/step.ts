@@ -3,8 +3,7 @@
 import { mark } from '../../assert.ts';
 import { isDue, mapPaced, type Paced, pause, sortedBy, sumPaced } from '../../pace.ts';
 import type { AddressedRow } from '../call.ts';
-import type { InFormat } from '../encoding/rounds.ts';
-import { partBytesMax, type RoundInput } from '../encoding/rounds.ts';
+import { type InFormat, partBytesMax, type RoundInput } from '../encoding/rounds.ts';
 import {
   partChangesCodec,
   rowWorkBytes,
@@ -56,7 +55,7 @@ type TrieStep = {
   readonly writer: ChangeWriter;
 };
 
-type TriePartOutput = Omit<Extract<SteppedTriePart, { kind: 'done' }>, 'kind' | 'part'>;
+export type TriePartOutput = Omit<Extract<SteppedTriePart, { kind: 'done' }>, 'kind' | 'part'>;
 
 /** @see spec/protocol/trie.md Z110 */
 export function* stepTriePart(

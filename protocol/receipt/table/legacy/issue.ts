@@ -4,7 +4,7 @@ import { inclusionProof } from '../../../merkle/list.ts';
 import type { TablePage } from '../../../table/encoding/page.ts';
 import { pathOf } from '../../../table/holders.ts';
 import { pageCodec, pageFinder } from '../../../table/legacy/page.ts';
-import { proofVersions, tableProofCodec, tableProofMagic } from '../proof.ts';
+import { issueTableProof, tableProofMagic } from '../proof.ts';
 import { type RowsProof, rowsProofCodec, rowsProofVersion } from '../rows-proof.ts';
 
 /**
@@ -23,12 +23,7 @@ export function issueRowProof(
   { state, key, pages, index, lines }: RowProofPieces,
   path: readonly Uint8Array[] = inclusionProof(pages.map(pageCodec.encode), index),
 ): Uint8Array {
-  return tableProofCodec.encode({
-    magic: tableProofMagic,
-    version: proofVersions.row,
-    state,
-    about: { kind: 'row', key, page: pages[index]!, index, path, lines },
-  });
+  return issueTableProof(state, { kind: 'row', key, page: pages[index]!, index, path, lines });
 }
 
 export type RowsProofPieces = Pick<RowsProof, 'state' | 'later' | 'tableVersion' | 'keys'> & {
