@@ -209,11 +209,7 @@ export function auditWithProgram(
   shared?: HashedProgram,
 ): Audit {
   const findings: Finding[] = [];
-  const report = <T>(
-    check: Check,
-    ruling: CheckOutcome<T>,
-    lane: number | null = null,
-  ): T | null => {
+  const report: RecordFinding = (check, ruling, lane = null) => {
     findings.push(findingOf(check, ruling, lane));
     return ruling.value;
   };
@@ -250,12 +246,8 @@ type SoundReceipt = {
   readonly lanes: readonly AuditedLane[];
 };
 
-type Evidence = {
-  readonly receipt: Receipt | null;
+type Evidence = Pick<Audit, 'receipt' | 'job' | 'signers' | 'question'> & {
   readonly proved: ProvedRecord | null;
-  readonly job: Job | null;
-  readonly signers: Signers | null;
-  readonly question: Question | null;
   readonly lanes: SoundReceipt | null;
 };
 

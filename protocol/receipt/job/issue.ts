@@ -4,7 +4,6 @@ import { type LaneLeaf, laneRoot } from '../../algebra/result.ts';
 import { assert, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import type { Certificate } from '../../consensus/message.ts';
-import type { Digest } from '../../crypto/hash.ts';
 import type { SignedJob } from '../../job/job.ts';
 import { jobsIn, statementsIn } from '../../ledger/block.ts';
 import { type Genesis, genesisCodec } from '../../ledger/genesis.ts';
@@ -29,7 +28,6 @@ import type { LaneProof } from './lane-proof.ts';
 import { omitsProgram } from './named-program.ts';
 import {
   type LoggedStatement,
-  type ProvedHeader,
   type Receipt,
   type ReceiptLane,
   receiptMagic,
@@ -112,7 +110,7 @@ export function issueLaneProof(
   };
 }
 
-type ProvedJob = FinalRecord & { readonly end: ProvedEnd };
+type ProvedJob = { readonly record: JobRecord; readonly ended: number; readonly end: ProvedEnd };
 
 function provedJob(pieces: ChainPieces): ProvedJob {
   const { genesis, final, certificate, map } = pieces;
@@ -125,8 +123,16 @@ function provedJob(pieces: ChainPieces): ProvedJob {
   const own = featuresOf(genesis.version).retiredRecords
     ? (pieces.ended ?? missing('the record of the job'))
     : null;
-  const { bytes: record, value: job } = endedJob(own?.record ?? mapGet(map, key), final.height);
-  return { ...job, end: { record, proof: own?.proof ?? proveKey(map, key) } };
+  const bytes =
+    own?.record ?? mapGet(map, key) ?? missing('the record of the job in the final state');
+  const record = recordCodec.decode(bytes);
+  const { state, ended } = record;
+  if ((state !== 'settled' && state !== 'failed') || ended === null) {
+    mark('V10');
+    throw new ReceiptError({ code: 'RECEIPT_JOB_UNFINISHED', state });
+  }
+  assert(ended <= final.height, 'what is recorded in a state has happened by then');
+  return { record, ended, end: { record: bytes, proof: own?.proof ?? proveKey(map, key) } };
 }
 
 function recordEvidence(pieces: ChainPieces, job: ProvedJob, signed: SignedJob): RecordEvidence {
@@ -142,23 +148,6 @@ function recordEvidence(pieces: ChainPieces, job: ProvedJob, signed: SignedJob):
     recordProof: job.end.proof,
     ...(handovers.length === 0 ? {} : { handovers }),
   };
-}
-
-type FinalRecord = { readonly record: JobRecord; readonly ended: number };
-
-function endedJob(
-  bytes: Uint8Array | null,
-  finalHeight: number,
-): { readonly bytes: Uint8Array; readonly value: FinalRecord } {
-  if (bytes === null) return missing('the record of the job in the final state');
-  const record = recordCodec.decode(bytes);
-  const { state, ended } = record;
-  if ((state !== 'settled' && state !== 'failed') || ended === null) {
-    mark('V10');
-    throw new ReceiptError({ code: 'RECEIPT_JOB_UNFINISHED', state });
-  }
-  assert(ended <= finalHeight, 'what is recorded in a state has happened by then');
-  return { bytes, value: { record, ended } };
 }
 
 function orderedJob(
@@ -216,10 +205,7 @@ function bodyAt(pieces: ChainPieces, height: number): readonly Uint8Array[] {
 function provedHeaders(
   { final, history, header: headerAt }: ChainPieces,
   needed: readonly number[],
-): {
-  readonly genesisProof: readonly Digest[];
-  readonly headers: readonly ProvedHeader[];
-} {
+): Pick<RecordEvidence, 'genesisProof' | 'headers'> {
   const heights = needed.filter((height) => height < final.height);
   const proofs = historyProofs(history, final.height, [0, ...heights]);
   if (proofs === null) return missing(`a header hash below height ${final.height}`);
