@@ -11,14 +11,9 @@ import type { StepReply } from '../../protocol/execution/step.ts';
 import { textEnd } from '../../protocol/json.ts';
 import { fuelCallMax } from '../../protocol/params.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
-import {
-  bytesOfLines,
-  InvalidRow,
-  linesOfBytes,
-  parseJsonText,
-  valueText,
-} from '../../protocol/table/row.ts';
+import { bytesOfLines, linesOfBytes, parseJsonText, valueText } from '../../protocol/table/row.ts';
 import type { TableSandbox } from '../program/local-table.ts';
+import { unlessInvalid } from '../verifier/tables/batch.ts';
 import {
   failureText,
   firstOtherLine,
@@ -100,18 +95,15 @@ function callLines(input: Uint8Array): CallLines {
 
 /** Splits an answer by row. Each group ends with its row, formatted as the host would write it. */
 function answerLines(answer: Uint8Array): string[][] | null {
-  const rows: string[][] = [[]];
-  try {
+  return unlessInvalid(() => {
+    const rows: string[][] = [[]];
     for (const line of linesOfBytes(answer)) {
       const isRow = line[0] === '=';
       rows.at(-1)!.push(isRow ? `=${valueText(parseJsonText(line.slice(1)))}` : line);
       if (isRow) rows.push([]);
     }
-  } catch (error) {
-    if (error instanceof InvalidRow) return null;
-    throw error;
-  }
-  return rows.pop()!.length === 0 ? rows : null;
+    return rows.pop()!.length === 0 ? rows : null;
+  });
 }
 
 /** Gives each of the first `count` messages its own call. */

@@ -1,6 +1,7 @@
 /** Runs table operations on this computer, with blobs in memory and the program in a sandbox. */
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
+import type { GroupLog } from '../../protocol/table/encoding/orders.ts';
 import type {
   TableReply,
   TableRequest,
@@ -140,4 +141,33 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
       sandbox?.signal.throwIfAborted();
       return undefined;
   }
+}
+
+type GroupOrder = GroupLog['orders'][number];
+export type UnpricedStart = Pick<GroupLog['terms'], 'table' | 'version' | 'root' | 'timeMs'> &
+  Pick<GroupOrder, 'writer' | 'program' | 'fuel'>;
+type UnpricedTable = { owners: readonly Uint8Array[]; createdMs: number; room: number };
+
+/** A group of large orders of transactions from one writer, on a network without prices. */
+export function unpricedGroup(
+  { table, version, root, timeMs, writer, program, fuel }: UnpricedStart,
+  settings: UnpricedTable,
+  orders: readonly { readonly lines: Uint8Array; readonly fuelMax: bigint }[],
+): GroupLog {
+  const start = { table, version, root, timeMs, patch: null };
+  return {
+    terms: { ...start, ...settings, rate: 0n, price: 0n, allows: 'transactions', format: 2 },
+    orders: orders.map((order) => ({
+      ...order,
+      writer,
+      tag: 0n,
+      fuel,
+      rounds: 1,
+      program,
+      expected: null,
+      budget: 0n,
+      size: 'large',
+      entry: 'transact',
+    })),
+  };
 }

@@ -21,7 +21,7 @@ import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { driveTable, TableBlobs, type TableSandbox } from '../../program/local-table.ts';
 import { LocalTries } from '../../program/local-tries.ts';
 import { threadExecutor } from '../../sandbox/executor/thread.ts';
-import { checkedKey, checkedValue } from '../../verifier/tables/batch.ts';
+import { checkedLine } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { runLoneTransaction } from '../lone-transaction.ts';
 import { zeroAddress } from '../table-test-file.ts';
@@ -179,7 +179,7 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
     send: async ({ key, message }, deadline) => {
       const line = await beforeWrite(() => {
         checkDeadline(deadline);
-        return `[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`;
+        return checkedLine(key, message, 1);
       });
       return inTurn(() => sendLine(state, writer, line), deadline.signal);
     },

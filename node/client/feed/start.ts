@@ -1,5 +1,4 @@
 /** Finds the position from which a feed continues after a given version. */
-import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { VersionName } from '../tables/read/version.ts';
@@ -16,9 +15,6 @@ export type ProvedPosition = FeedPosition & {
 export function positionOf({ head, timeMs, proof }: FeedHead): ProvedPosition {
   return { version: head.version, root: head.root, next: head.transitions, timeMs, proof };
 }
-
-const versionAfter = ({ version, outcome }: TransitionRecord): number =>
-  version + Number(outcome.kind === 'done');
 
 /** Searches the receipts, because a node's journal goes further back than its list of transitions. */
 export async function positionAt(source: FeedSource, version: number): Promise<ProvedPosition> {
@@ -44,7 +40,7 @@ export async function positionAt(source: FeedSource, version: number): Promise<P
     }
   }
   const outcome = before?.record.outcome;
-  if (outcome?.kind === 'done' && versionAfter(before!.record) === version)
+  if (outcome?.kind === 'done' && before!.record.version + 1 === version)
     return {
       version,
       root: outcome.root,

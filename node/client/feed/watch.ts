@@ -11,6 +11,7 @@ import { parseOutcome } from '../../../protocol/table/transact/outcomes.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import {
   checkedKey,
+  checkedLine,
   checkedValue,
   type Streamed,
   type TableRow,
@@ -148,8 +149,7 @@ function lazily<T, R>(all: () => Iterable<T>, convert: (one: T) => R): Iterable<
 }
 
 async function* linesOfRows(rows: Streamed<TableRow>): AsyncGenerator<readonly string[]> {
-  for await (const { key, value, line = null } of rows)
-    yield [`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`];
+  for await (const { key, value, line = null } of rows) yield [checkedLine(key, value, line)];
 }
 
 async function builtFrom(

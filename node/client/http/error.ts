@@ -58,6 +58,14 @@ export function nullIfFailed(signal: AbortSignal | undefined): (error: unknown) 
   };
 }
 
+/** Returns a handler that turns the node's error with this code into null, and rethrows any other. */
+export function nullIfCode(code: string): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof ApiError && error.code === code) return null;
+    throw error;
+  };
+}
+
 /** Whether the node responded with status 404: it does not know the resource, or lacks the route. */
 export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.detail.status === 404;

@@ -43,7 +43,7 @@ export type PageOptions = Asking & {
 export type BlockName = number | string;
 
 /** What a request to a route takes: the values of its URL, and what is sent with it. */
-type RouteRequest<R> = UrlValues<R> &
+export type RouteRequest<R> = UrlValues<R> &
   Pick<Request, 'headers' | 'body' | 'contentType' | 'expected' | 'answerMs'>;
 
 /** The request for a route. By default, a body has the first of the route's media types. */

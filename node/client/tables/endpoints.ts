@@ -8,11 +8,12 @@ import { pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
+import type { RouteDeclaration } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { askAnyNode } from '../http/any-node.ts';
 import type { Client } from '../http/http.ts';
-import { call, download, type PageOptions, page } from '../http/json-request.ts';
+import { call, download, type PageOptions, page, type RouteRequest } from '../http/json-request.ts';
 import { latestOf } from '../http/latest.ts';
 import { type Asking, nodeListOf, transportOf } from '../http/transport.ts';
 
@@ -27,23 +28,19 @@ function plainEndpoints(node: Client, asking: Asking) {
   const at = <P extends object>(table: Uint8Array, more: P) => ({
     params: { address: hex(table), ...more },
   });
+  const json = <R extends RouteDeclaration>(route: R, request: RouteRequest<R>) =>
+    call(transport, route, request, asking);
+  const bytes = <R extends RouteDeclaration>(route: R, request: RouteRequest<R>, max: number) =>
+    download(transport, route, request, max, asking);
   const paging = (options?: PageOptions): PageOptions => ({ ...asking, ...options });
   const proofBytesMax = tableProofCodec.bytesMax;
   return {
     tables: (options?: PageOptions, owner?: string) =>
       reported(page(transport, routes.tables, { query: { owner } }, paging(options)), asking),
-    table: (table: Uint8Array) =>
-      reported(call(transport, routes.table, at(table, {}), asking), asking),
+    table: (table: Uint8Array) => reported(json(routes.table, at(table, {})), asking),
     definition: (table: Uint8Array, cid: Uint8Array) =>
-      download(
-        transport,
-        routes.tableDefinition,
-        at(table, { cid: cidView(cid) }),
-        programBytesMax,
-        asking,
-      ),
-    holdings: async (table: Uint8Array) =>
-      (await call(transport, routes.tableHoldings, at(table, {}), asking)).data,
+      bytes(routes.tableDefinition, at(table, { cid: cidView(cid) }), programBytesMax),
+    holdings: async (table: Uint8Array) => (await json(routes.tableHoldings, at(table, {}))).data,
     transitions: (table: Uint8Array, options?: PageOptions, query: TransitionFilter = {}) =>
       reported(
         page(transport, routes.transitions, { ...at(table, {}), query }, paging(options)),
@@ -51,59 +48,48 @@ function plainEndpoints(node: Client, asking: Asking) {
       ),
     changes: (table: Uint8Array, options?: PageOptions) =>
       reported(page(transport, routes.tableChanges, at(table, {}), paging(options)), asking),
-    cost: (table: Uint8Array, number: number) =>
-      call(transport, routes.transitionCost, at(table, { number }), asking),
+    cost: (table: Uint8Array, number: number) => json(routes.transitionCost, at(table, { number })),
     receipt: (table: Uint8Array, number: number) =>
-      download(transport, routes.transitionReceipt, at(table, { number }), proofBytesMax, asking),
+      bytes(routes.transitionReceipt, at(table, { number }), proofBytesMax),
     refusals: (table: Uint8Array, number: number) =>
-      download(transport, routes.transitionRefusals, at(table, { number }), roundBytesMax, asking),
+      bytes(routes.transitionRefusals, at(table, { number }), roundBytesMax),
     batch: (table: Uint8Array, number: number, bytesMax: number = roundBytesMax) =>
-      download(transport, routes.transitionBatch, at(table, { number }), bytesMax, asking),
+      bytes(routes.transitionBatch, at(table, { number }), bytesMax),
     program: (table: Uint8Array, number: number) =>
-      download(transport, routes.transitionProgram, at(table, { number }), programBytesMax, asking),
+      bytes(routes.transitionProgram, at(table, { number }), programBytesMax),
     /** Empty if the order is still waiting. */
     order: (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
       const request = { ...at(table, { writer: hex(writer), tag }), query: { waitMs } };
-      return download(transport, routes.orderReceipt, request, proofBytesMax, asking);
+      return bytes(routes.orderReceipt, request, proofBytesMax);
     },
-    orderRefusals: (table: Uint8Array, writer: Uint8Array, tag: string) => {
-      const request = at(table, { writer: hex(writer), tag });
-      return download(transport, routes.orderRefusals, request, roundBytesMax, asking);
-    },
+    orderRefusals: (table: Uint8Array, writer: Uint8Array, tag: string) =>
+      bytes(routes.orderRefusals, at(table, { writer: hex(writer), tag }), roundBytesMax),
     rowProof: (table: Uint8Array, key: string) => {
       const request = { ...at(table, {}), query: { proof: true, key } };
-      return download(transport, routes.tableRow, request, proofBytesMax, asking);
+      return bytes(routes.tableRow, request, proofBytesMax);
     },
     rowChanges: (table: Uint8Array, key: string, before: number) =>
-      call(transport, routes.rowChanges, { ...at(table, {}), query: { key, before } }, asking),
+      json(routes.rowChanges, { ...at(table, {}), query: { key, before } }),
     rowMessages: (table: Uint8Array, key: string, before: number) =>
-      call(transport, routes.rowMessages, { ...at(table, {}), query: { key, before } }, asking),
-    orderOutcomes: (table: Uint8Array, writer: Uint8Array, tag: string) => {
-      const request = at(table, { writer: hex(writer), tag });
-      return download(transport, routes.orderOutcomes, request, roundBytesMax, asking);
-    },
+      json(routes.rowMessages, { ...at(table, {}), query: { key, before } }),
+    orderOutcomes: (table: Uint8Array, writer: Uint8Array, tag: string) =>
+      bytes(routes.orderOutcomes, at(table, { writer: hex(writer), tag }), roundBytesMax),
     list: (table: Uint8Array, version: number) =>
-      download(transport, routes.tablePageList, at(table, { version }), listBlobBytesMax, asking),
+      bytes(routes.tablePageList, at(table, { version }), listBlobBytesMax),
     witness: (table: Uint8Array, version: number, queries: readonly TrieQuery[]) => {
       const request = { ...at(table, { version }), body: queriesCodec.encode(queries) };
-      return download(transport, routes.tableWitness, request, answerBytesMax, asking);
+      return bytes(routes.tableWitness, request, answerBytesMax);
     },
     restoreList: (table: Uint8Array, version: number, body: Uint8Array) =>
-      call(transport, routes.restoreTableList, { ...at(table, { version }), body }, asking),
+      json(routes.restoreTableList, { ...at(table, { version }), body }),
     restorePage: (table: Uint8Array, version: number, index: number, body: Uint8Array) =>
-      call(transport, routes.restoreTablePage, { ...at(table, { version, index }), body }, asking),
+      json(routes.restoreTablePage, { ...at(table, { version, index }), body }),
     restoreWitness: (table: Uint8Array, version: number, body: Uint8Array) =>
-      call(transport, routes.restoreTableWitness, { ...at(table, { version }), body }, asking),
+      json(routes.restoreTableWitness, { ...at(table, { version }), body }),
     pages: (table: Uint8Array, version: number, options?: PageOptions) =>
       page(transport, routes.tablePages, at(table, { version }), paging(options)),
     page: (table: Uint8Array, version: number, index: number) =>
-      download(
-        transport,
-        routes.tablePage,
-        at(table, { version, index }),
-        pageLimits.bytes,
-        asking,
-      ),
+      bytes(routes.tablePage, at(table, { version, index }), pageLimits.bytes),
   };
 }
 

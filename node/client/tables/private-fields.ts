@@ -6,7 +6,8 @@
  * @see spec/protocol/private-fields.md
  */
 import { hex, sameBytes, unhex, utf8 } from '../../../protocol/bytes.ts';
-import { InvalidRow, parseJsonText, textOfBytes, valueText } from '../../../protocol/table/row.ts';
+import { parseJsonText, textOfBytes, valueText } from '../../../protocol/table/row.ts';
+import { unlessInvalid } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import {
   checkOpening,
@@ -144,15 +145,12 @@ export async function hideField(
 
 /** Null unless the plaintext is exactly what `hideField` would encrypt. */
 function openingIn(place: FieldPlace, plaintext: Uint8Array): FieldOpening | null {
-  try {
+  return unlessInvalid(() => {
     const salt = hex(plaintext.subarray(0, fieldSaltBytes));
     const value = parseJsonText(textOfBytes(plaintext.subarray(fieldSaltBytes)));
     if (!sameBytes(plaintextOf({ salt, value }), plaintext)) return null;
     return { ...unsalted(place, value), salt };
-  } catch (error) {
-    if (error instanceof InvalidRow) return null;
-    throw error;
-  }
+  });
 }
 
 /**

@@ -14,7 +14,7 @@ import { type AnswerPoint, type LagCheck, lagCheck, noteVersion } from '../http/
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 
 /** The parts of a session with which it asks a node, and verifies the answer. */
-type NodeSession = {
+export type NodeSession = {
   readonly node: Client;
   readonly ask: TableEndpoints;
   readonly network: Uint8Array;

@@ -1,12 +1,10 @@
 /** The state that all table operations share (node, account, trust), and how a change is ordered. */
 
 import type { Action } from '../../../protocol/account/transaction.ts';
-import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import type { Recent } from '../../../protocol/lru.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
-import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { type TableChange, tableAddress } from '../../../protocol/table/encoding/change.ts';
 import type { ReportedFreshness } from '../../api-schema/schemas.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
@@ -20,10 +18,10 @@ import {
   transactOn,
 } from '../accounts/transaction.ts';
 import { ApiError } from '../http/error.ts';
-import type { Client, Status } from '../http/http.ts';
+import type { Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 import type { SpaceWarner } from './low-space.ts';
-import { proveChange, readLatest } from './recency.ts';
+import { type NodeSession, proveChange, readLatest } from './recency.ts';
 import { asWriteError } from './write/write-error.ts';
 
 /** See `write/order-basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -45,22 +43,16 @@ export type KnownProgram = { readonly bytes: Uint8Array; readonly entries: reado
 export type SearchPacer = (search: () => Promise<void>) => Promise<void>;
 
 /** What verified reads need. It has no account. */
-export type ReadSession = Pick<
-  TableSession,
-  'node' | 'ask' | 'network' | 'trust' | 'suite' | 'signal' | 'trace'
->;
-
-export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> & {
-  readonly node: Client;
-  readonly ask: TableEndpoints;
-  readonly genesis: Genesis;
-  readonly network: Uint8Array;
-  readonly account: Uint8Array;
-  readonly trust: Trust;
-  readonly suite: CryptoSuite;
+export type ReadSession = NodeSession & {
   /** Receives the links of the proofs of rows and records that the session verifies. */
   readonly trace?: ProofTrace;
-  readonly signal: AbortSignal;
+};
+
+type SigningOptions = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'>;
+
+export interface TableSession extends ReadSession, SigningOptions {
+  readonly genesis: Genesis;
+  readonly account: Uint8Array;
   /** By the address of the table. */
   readonly orderBases: Recent<OrderBasis>;
   readonly basisReads: Map<string, Promise<OrderBasis | null>>;
@@ -76,7 +68,7 @@ export type TableSession = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'ret
   readonly warnOfSpace?: SpaceWarner;
   /** Set if `signal` belongs to one call. Work that calls share must not end with that call. */
   readonly parent?: TableSession | undefined;
-};
+}
 
 /** The session of a call that has its own signal. */
 export function withSignal<Session extends ReadSession & { readonly parent?: Session | undefined }>(

@@ -60,6 +60,21 @@ export function checkedValue(value: unknown, key: string | null, line: number | 
   }
 }
 
+/** Validates a row or a message, and returns it as `[key,value]`. @throws TableError TABLE_BATCH */
+export function checkedLine(key: string, value: unknown, line: number | null): string {
+  return `[${checkedKey(key, line)},${checkedValue(value, key, line)}]`;
+}
+
+/** Null if `read` meets an invalid row. */
+export function unlessInvalid<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof InvalidRow) return null;
+    throw error;
+  }
+}
+
 /**
  * Rejects all other values that JSON lacks. `JSON.stringify` would silently turn them into null, which
  * deletes a row.
@@ -109,7 +124,7 @@ export async function* batchesOf(
     count++;
     const { key, line = count } = entry;
     const value = 'message' in entry ? entry.message : entry.value;
-    lines.push(`[${checkedKey(key, line)},${checkedValue(value, key, line)}]`);
+    lines.push(checkedLine(key, value, line));
     lineNumbers.push(line);
     length += lines.at(-1)!.length + 1;
     if (length >= Math.min(chunkLength, bytesTarget - bytes)) encode();

@@ -39,7 +39,7 @@ import {
 } from '../../../protocol/table/row.ts';
 import { oneLine } from '../../base/text.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
-import { checkedKey, checkedValue, keyTwice, type Streamed, type TableRow } from './batch.ts';
+import { checkedLine, keyTwice, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
 import { pagedInput, pagedLayout } from './legacy/paged-input.ts';
 import {
@@ -213,7 +213,7 @@ export async function versionOfRows(given: Streamed<TableRow>): Promise<RebuiltV
 export async function linesOfRows(given: Streamed<TableRow>): Promise<readonly string[]> {
   const rows: { readonly key: string; readonly line: number; readonly text: string }[] = [];
   for await (const { key, value, line = rows.length + 1 } of given)
-    rows.push({ key, line, text: `[${checkedKey(key, line)},${checkedValue(value, key, line)}]` });
+    rows.push({ key, line, text: checkedLine(key, value, line) });
   rows.sort((a, b) => compareKeys(a.key, b.key));
   return rows.map(({ key, line, text }, at) => {
     if (key === rows[at - 1]?.key) throw keyTwice(key, rows[at - 1]!.line, line);

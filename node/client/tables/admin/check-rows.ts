@@ -1,8 +1,7 @@
 /** Validates the rows of a whole table, and rejects duplicate keys. */
 
 import {
-  checkedKey,
-  checkedValue,
+  checkedLine,
   keyTwice,
   type Streamed,
   type TableRow,
@@ -30,7 +29,7 @@ export async function checkRows(
   let rows = 0;
   let bytes = 0;
   for await (const { key, value, line = rows + 1 } of open()) {
-    bytes += checkedKey(key, line).length + checkedValue(value, key, line).length + 4;
+    bytes += checkedLine(key, value, line).length + 1;
     if (rows === prints.length) {
       const full = prints;
       prints = new Float64Array(2 * rows);

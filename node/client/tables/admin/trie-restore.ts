@@ -11,7 +11,7 @@ import { witnessOf } from '../../../../protocol/table/trie/witness.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { rowsInPathOrder } from '../../../verifier/tables/trie-input.ts';
-import { ApiError } from '../../http/error.ts';
+import { nullIfCode } from '../../http/error.ts';
 import type { TableEndpoints } from '../endpoints.ts';
 import { remoteTrie } from '../read/trie-version.ts';
 
@@ -19,11 +19,7 @@ import { remoteTrie } from '../read/trie-version.ts';
 export type PageTask = () => Promise<RestoreState>;
 
 const bucketsQuery = /* @__PURE__ */ spanQuery(grains.buckets);
-
-function nullIfLost(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'API_TABLE_UNAVAILABLE') return null;
-  throw error;
-}
+const nullIfLost = /* @__PURE__ */ nullIfCode('API_TABLE_UNAVAILABLE');
 
 /**
  * Walks down the version, through the export where its digests match, and otherwise through the node.

@@ -5,12 +5,7 @@ import { blobCid, listBlob } from '../../../../protocol/merkle/blob.ts';
 import { pathOf } from '../../../../protocol/table/holders.ts';
 import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { bytesOfLines, compareKeys } from '../../../../protocol/table/row.ts';
-import {
-  checkedKey,
-  checkedValue,
-  type Streamed,
-  type TableRow,
-} from '../../../verifier/tables/batch.ts';
+import { checkedLine, type Streamed, type TableRow } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { versionOfLines } from '../../../verifier/tables/input.ts';
 import { pagedLayout } from '../../../verifier/tables/legacy/paged-input.ts';
@@ -46,7 +41,7 @@ async function* pagesOfRows(
   }
   let last = { index: -1, key: '' };
   for await (const { key, value, line = null } of rows) {
-    const text = `[${checkedKey(key, line)},${checkedValue(value, key, line)}]`;
+    const text = checkedLine(key, value, line);
     const index = find(pathOf(key));
     // Within one export, the rows of a page are adjacent and sorted.
     const continuesPage = index === last.index && compareKeys(last.key, key) < 0;
@@ -74,14 +69,19 @@ async function rebuiltVersion(
 }
 
 /** Restores the list if it is lost, which takes all rows in memory. Then yields the pages. */
-async function* offersFor(
+export async function* pagedTasks(
   { ask }: TableSession,
   table: Uint8Array,
   { version, root }: VersionName,
   rows: Streamed<TableRow>,
-): AsyncGenerator<PageOffer> {
-  if ((await ask.restoreList(table, version, nothing)).state !== 'lost')
-    return yield* pagesOfRows(await openVersion({ ask }, table, { version, root }), rows);
+): AsyncGenerator<PageTask> {
+  const offer = async (index: number, bytes: Uint8Array) =>
+    (await ask.restorePage(table, version, index, bytes)).state;
+  if ((await ask.restoreList(table, version, nothing)).state !== 'lost') {
+    const opened = await openVersion({ ask }, table, { version, root });
+    for await (const page of pagesOfRows(opened, rows)) yield () => offer(...page);
+    return;
+  }
   const rebuilt = await rebuiltVersion(rows, root);
   if (rebuilt === null)
     throw new TableError(
@@ -90,15 +90,5 @@ async function* offersFor(
     );
   await ask.restoreList(table, version, listBlob(rebuilt.pages.map(pageCodec.encode)).bytes);
   for (const [index, page] of rebuilt.pages.entries())
-    if (page.rows > 0) yield [index, await rebuilt.page(index)];
-}
-
-export async function* pagedTasks(
-  session: TableSession,
-  table: Uint8Array,
-  name: VersionName,
-  rows: Streamed<TableRow>,
-): AsyncGenerator<PageTask> {
-  for await (const [index, bytes] of offersFor(session, table, name, rows))
-    yield async () => (await session.ask.restorePage(table, name.version, index, bytes)).state;
+    if (page.rows > 0) yield async () => offer(index, await rebuilt.page(index));
 }

@@ -11,9 +11,10 @@ import {
   pagesOfList,
   rowInPage,
 } from '../../../../protocol/table/legacy/page.ts';
-import { InvalidRow, linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
+import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { mapLimit } from '../../../base/async.ts';
 import type { TableRead } from '../../../program/local-table.ts';
+import { unlessInvalid } from '../../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import { pagedLayout } from '../../../verifier/tables/legacy/paged-input.ts';
 import { type PageSource, pagesOf } from '../../../verifier/tables/pages.ts';
@@ -68,7 +69,8 @@ async function remotePages(
       const bytes = rows === 0 ? new Uint8Array(0) : await one.page(table, version, index);
       if (!sameBytes(blobCid(bytes), cid))
         throw wrongAnswer(`a page ${index} that does not belong to version ${version}`);
-      if (!hasLines(bytes, rows))
+      // Only colluding validators can write such a page.
+      if (unlessInvalid(() => linesOfBytes(bytes).length) !== rows)
         throw new TableError(
           'TABLE_DAMAGED',
           `page ${index} of version ${version} matches the table's root, but cannot be read`,
@@ -76,16 +78,6 @@ async function remotePages(
       return bytes;
     });
   return { pages, page };
-}
-
-/** False only for a page that colluding validators wrote. */
-function hasLines(page: Uint8Array, count: number): boolean {
-  try {
-    return linesOfBytes(page).length === count;
-  } catch (error) {
-    if (error instanceof InvalidRow) return false;
-    throw error;
-  }
 }
 
 export function pagedVersion({ pages, page }: PageSource): OpenedPages {

@@ -10,6 +10,7 @@ import {
 } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
+import { runTransition } from '../../../../protocol/table/table.ts';
 import { sizeView } from '../../../api-schema/table-views.ts';
 import { transactionFuel } from '../../../base/defaults.ts';
 import { TableHostError } from '../../../program/local-table.ts';
@@ -29,7 +30,7 @@ import {
   transactionOutcomes,
 } from '../write/result.ts';
 import { groupOfBatches, localRerun, runGroupLocally } from './local-group.ts';
-import { runLocally } from './reexecute.ts';
+import { runOnVersion } from './reexecute.ts';
 import type { SampledWork } from './sample.ts';
 
 /** Those of `apply`. A dry run pays nothing and is not an attempt, so a budget, id or ticket has no effect. */
@@ -114,22 +115,22 @@ async function trySteps(
   const { fuel, rounds } = await limitsOf(session, work, options);
   const program = isEdit ? null : head.program;
   const rerun = await localRerun(session, program);
-  const { end, blobs, writtenRows } = await runLocally(
-    {
-      table,
-      version,
-      root,
-      writer: session.account,
-      each,
-      isEdit,
-      fuel,
-      rounds,
-      timeMs: Date.now(),
-      program,
-      batch: batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length },
-    },
-    { ...rerun, copies: [...rerun.copies, ...(batch === null ? [] : [batch.bytes])] },
-  );
+  const input = {
+    table,
+    version,
+    root,
+    writer: session.account,
+    each,
+    isEdit,
+    fuel,
+    rounds,
+    timeMs: Date.now(),
+    program,
+    batch: batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length },
+  };
+  const copies = [...rerun.copies, ...(batch === null ? [] : [batch.bytes])];
+  const transition = runTransition(input);
+  const { end, blobs, writtenRows } = await runOnVersion(transition, input, { ...rerun, copies });
   if ('failure' in end) throw wouldFail(end.failure, batch);
   const changed = await firstChanges(writtenRows(end));
   return {

@@ -8,6 +8,7 @@ import { runGroup } from '../../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
 import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
+import { type UnpricedStart, unpricedGroup } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import type { TableSession } from '../session.ts';
 import { programOf } from '../write/entry.ts';
@@ -21,46 +22,20 @@ export type LocalGroup = LocalTableRun<GroupResult | { readonly failure: TableFa
   readonly noted: ReadonlyMap<number, NotedOrder>;
 };
 
-type GroupStart = Pick<GroupLog['terms'], 'table' | 'version' | 'root' | 'timeMs'> &
-  Pick<GroupLog['orders'][number], 'writer' | 'program' | 'fuel'>;
-
 /** A group with one order of transactions for each batch. It has no prices, and all the room. */
 export function groupOfBatches(
   head: TableHead,
-  { table, version, root, timeMs, writer, program, fuel }: GroupStart,
+  start: UnpricedStart,
   batches: readonly Pick<TableBatch, 'bytes' | 'count'>[],
 ): GroupLog {
   assert(head.format === 2, 'only a table of format 2 runs transactions');
   const { createdMs } = head;
   const { owners } = controlOf(head);
-  const free = { rate: 0n, price: 0n, room: trieBytesMax };
-  return {
-    terms: {
-      table,
-      version,
-      root,
-      timeMs,
-      ...free,
-      allows: 'transactions',
-      format: 2,
-      patch: null,
-      owners,
-      createdMs,
-    },
-    orders: batches.map(({ bytes, count }) => ({
-      writer,
-      tag: 0n,
-      lines: bytes,
-      fuel,
-      rounds: 1,
-      program,
-      expected: null,
-      budget: 0n,
-      fuelMax: fuelForTransactions(count, fuel),
-      size: 'large',
-      entry: 'transact',
-    })),
-  };
+  const orders = batches.map(({ bytes, count }) => ({
+    lines: bytes,
+    fuelMax: fuelForTransactions(count, start.fuel),
+  }));
+  return unpricedGroup(start, { owners, createdMs, room: trieBytesMax }, orders);
 }
 
 /** What a local run of a program needs from a session. */

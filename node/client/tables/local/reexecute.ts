@@ -9,12 +9,10 @@ import {
   type RecordedRun,
   rerunInput,
   rerunRecord,
-  type TransitionEnd,
 } from '../../../../protocol/receipt/table/rerun.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
 import { noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
-import { runTransition, type TransitionInput } from '../../../../protocol/table/table.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { ClientError } from '../../../program/error.ts';
 import {
@@ -115,24 +113,16 @@ export async function fetchBlob(
   }
 }
 
-type LocalInput = TransitionInput & Pick<TransitionRecord, 'program' | 'version'>;
 export type LocalTableRun<End> = {
   end: End;
   blobs: TableBlobs;
   writtenRows: RunStart['writtenRows'];
 };
 
-/** Runs a transition on this computer. `blobs` has everything that it read and wrote. */
-export function runLocally(
-  input: LocalInput,
-  rerun: TransitionRerun,
-): Promise<LocalTableRun<TransitionEnd>> {
-  return runOnVersion(runTransition(input), input, rerun);
-}
-
+/** Runs work on this computer. `blobs` has everything that it read and wrote. */
 export async function runOnVersion<End>(
   work: TableWork<End>,
-  input: Pick<LocalInput, 'table' | 'version' | 'root' | 'batch' | 'program'>,
+  input: Pick<TransitionRecord, 'version' | 'root' | 'batch' | 'program'> & { table: Uint8Array },
   rerun: TransitionRerun,
 ): Promise<LocalTableRun<End>> {
   const { node, executor, files, signal, copies = [], onTransactions } = rerun;

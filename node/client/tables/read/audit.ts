@@ -39,7 +39,7 @@ import {
   type TableHistoryFields,
 } from '../../../verifier/tables/table-history.ts';
 import { earliestCurrentMs } from '../../http/catch-up.ts';
-import { ApiError } from '../../http/error.ts';
+import { nullIfCode } from '../../http/error.ts';
 import type { TableSession } from '../session.ts';
 import { type ChangedRows, editedRows } from './changed-rows.ts';
 import { wrongAnswer } from './read.ts';
@@ -243,15 +243,12 @@ async function gatherRecords(
       throw new TableError('TABLE_AUDIT_FILE', 'the history is too long for one audit');
   };
   const fetch = async (number: number): Promise<ClaimedRecord | null> => {
-    try {
-      const receipt = tryDecode(tableProofCodec, await ask.receipt(table, number));
-      const claimed = receipt && claimedRecord(receipt.state);
-      if (claimed?.record.number === number) return claimed;
-      throw wrongAnswer(`something other than the receipt of transition ${number}`);
-    } catch (error) {
-      if (error instanceof ApiError && error.code === 'API_TABLE_UNKNOWN') return null;
-      throw error;
-    }
+    const bytes = await ask.receipt(table, number).catch(nullIfCode('API_TABLE_UNKNOWN'));
+    if (bytes === null) return null;
+    const receipt = tryDecode(tableProofCodec, bytes);
+    const claimed = receipt && claimedRecord(receipt.state);
+    if (claimed?.record.number === number) return claimed;
+    throw wrongAnswer(`something other than the receipt of transition ${number}`);
   };
   saved.forEach(keep);
   const oldest = Math.max(0, transitions - transitionCountMax);

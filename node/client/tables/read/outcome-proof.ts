@@ -9,7 +9,7 @@ import type { SignedOutcome } from '../../../../protocol/receipt/table/signed-ou
 import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import type { FailureCause, OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { ApiError } from '../../http/error.ts';
+import { nullIfCode } from '../../http/error.ts';
 import type { TableSession } from '../session.ts';
 import { provedOutcomes } from '../write/outcomes.ts';
 import { stateProofIn } from './many-rows.ts';
@@ -41,11 +41,8 @@ async function outcomesOf(
   table: Uint8Array,
   ended: Required<ProvedRecord>,
 ): Promise<OrderOutcomes> {
-  try {
-    return (await provedOutcomes(session, table, ended))!;
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.code !== 'API_TABLE_UNKNOWN') throw error;
-  }
+  const kept = await provedOutcomes(session, table, ended).catch(nullIfCode('API_TABLE_UNKNOWN'));
+  if (kept !== null) return kept;
   const { log: name, place } = ended.order;
   const bytes = await session.ask.batch(table, ended.record.number);
   const log = name && sameBytes(blobCid(bytes), name.cid) ? tryDecode(groupLogCodec, bytes) : null;

@@ -39,8 +39,6 @@ import type {
   VersionRows,
 } from './version-reader.ts';
 
-export type { TrieOpener };
-
 /** About what a row adds to an answer besides its line. It only decides how many pages share a request. */
 const rowOverheadBytes = 100;
 const cachedRequestCount = 8;

@@ -1,4 +1,6 @@
 /** What a batch cost, and what the error of a failed batch says about it. */
+
+import { total } from '../../../../protocol/big-integers.ts';
 import type { TransitionCostView, TransitionView } from '../../../api-schema/table-views.ts';
 
 /** The tokens that a batch cost its writer, as reported by the node. `total` is the sum of the rest. */
@@ -6,6 +8,21 @@ export type BatchCost = TransitionCostView & {
   readonly transaction: string;
   readonly total: string;
 };
+
+type CostPart = Exclude<keyof BatchCost, 'total'>;
+export type CostParts = Readonly<Record<CostPart, bigint | string>>;
+
+export function sumOfCosts(costs: readonly CostParts[]): BatchCost {
+  const sum = (...parts: CostPart[]): string =>
+    `${total(costs.flatMap((cost) => parts.map((part) => BigInt(cost[part]))))}`;
+  return {
+    total: sum('transaction', 'queue', 'jobs', 'deposit'),
+    transaction: sum('transaction'),
+    queue: sum('queue'),
+    jobs: sum('jobs'),
+    deposit: sum('deposit'),
+  };
+}
 
 // The verifier throws the same class, but does not depend on the types of the HTTP API.
 declare module '../../../verifier/tables/error.ts' {

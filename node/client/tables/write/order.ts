@@ -22,7 +22,7 @@ import { transactionFuel } from '../../../base/defaults.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { outcomeText, transactOn } from '../../accounts/transaction.ts';
-import { ApiError, isRefusal, nullIfFailed } from '../../http/error.ts';
+import { isRefusal, nullIfCode, nullIfFailed } from '../../http/error.ts';
 import { keepsOrderSmall, listFuelOf } from '../legacy/paged-writes.ts';
 import {
   type AuditedOrder,
@@ -34,28 +34,20 @@ import type { OrderBasis, TableSession } from '../session.ts';
 import { fuelForTransactions, leanFuel } from '../writer/large-size.ts';
 import { type AttemptOutcome, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { orderBudget } from './budget.ts';
-import { entryFor, type TableEntry } from './entry.ts';
+import { entryFor } from './entry.ts';
 import type { WriteFate } from './fate.ts';
-import {
-  type ApplyProgress,
-  awaitOrder,
-  type BatchTicket,
-  findOrder,
-  followOrder,
-} from './follow.ts';
+import { awaitOrder, type BatchTicket, findOrder, followOrder } from './follow.ts';
 import { basisFor, hasLargeOrders, keepBasis } from './order-basis.ts';
+import type { TransitionOptions } from './request.ts';
 import { isOfTransactions } from './result.ts';
 
 const tagUsedCode = 'TABLE_TAG_USED';
 
-export type OrderRequest = {
+type CallerOptions = 'expected' | 'fuel' | 'budget' | 'rounds' | 'entry' | 'program' | 'onProgress';
+
+export type OrderRequest = Pick<TransitionOptions, CallerOptions> & {
   readonly table: Uint8Array;
   readonly batch: TableBatch;
-  readonly expected?: number | undefined;
-  readonly fuel?: bigint | undefined;
-  readonly budget?: bigint | undefined;
-  readonly rounds?: number | undefined;
-  readonly entry?: TableEntry | undefined;
   /** Makes the order large, if {@link allowsLargeOrder}. Transactions always make it large. */
   readonly fuelMax?: bigint | undefined;
   /** Declares little fuel for transactions. Only for a caller that sends them again if it is too little. */
@@ -69,9 +61,6 @@ export type OrderRequest = {
   /** Called before each transaction is sent. */
   readonly keep: (ticket: BatchTicket) => unknown;
   readonly fate: WriteFate;
-  readonly onProgress?: ((progress: ApplyProgress) => void) | undefined;
-  /** The program that the caller has pinned. `check` compares it. */
-  readonly program?: string | undefined;
   /** Default: a random tag. */
   readonly sharedTag?: SharedTag | undefined;
   /** Set by a writer: how many orders it may have under way. It waits for room, and needs no price. */
@@ -321,10 +310,7 @@ async function submit(
       repeatMs: batch.bytes.length > orderBytesMax ? lifeMs / 2 : 0,
     },
   )
-    .catch((error: unknown) => {
-      if (error instanceof ApiError && error.code === tagUsedCode) return null;
-      throw error;
-    })
+    .catch(nullIfCode(tagUsedCode))
     .finally(() => {
       isBidding = false;
     });

@@ -5,14 +5,13 @@
  * that was sent last. A rerun therefore knows that all earlier lines were applied, and asks only about that piece.
  */
 import { assert } from '../../../../protocol/assert.ts';
-import { total } from '../../../../protocol/big-integers.ts';
 import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import type { TableSession } from '../session.ts';
 import { piecesText } from '../text.ts';
-import type { BatchCost } from './batch-cost.ts';
+import { sumOfCosts } from './batch-cost.ts';
 import type { WriteFate } from './fate.ts';
 import type { BatchTicket, PiecesDone } from './follow.ts';
 import type { TransitionOptions } from './request.ts';
@@ -106,8 +105,7 @@ function joined(parts: readonly AppliedPiece[]): AppliedBatch {
   const { order: _order, from: _from, lines: _lines, ...last } = parts.at(-1)!;
   const sum = (field: 'messages' | 'refused'): number =>
     parts.reduce((all, part) => all + part[field], 0);
-  const paid = (field: keyof BatchCost): string =>
-    `${total(parts.map(({ cost }) => BigInt(cost![field])))}`;
+  const costs = parts.map(({ cost }) => cost);
   const unlisted = parts.filter(({ refusals }) => refusals === null).map(({ lines }) => lines);
   return {
     ...last,
@@ -115,15 +113,7 @@ function joined(parts: readonly AppliedPiece[]): AppliedBatch {
     refused: sum('refused'),
     refusals: parts.flatMap(({ refusals }) => refusals ?? []),
     replies: parts.flatMap(({ replies }) => replies ?? []),
-    cost: parts.some(({ cost }) => cost === null)
-      ? null
-      : {
-          total: paid('total'),
-          transaction: paid('transaction'),
-          queue: paid('queue'),
-          jobs: paid('jobs'),
-          deposit: paid('deposit'),
-        },
+    cost: costs.every((cost) => cost !== null) ? sumOfCosts(costs) : null,
     pieces: { count: parts.length, firstLine: parts[0]!.lines.first, unlisted },
   };
 }

@@ -22,7 +22,7 @@ import {
   type TableRefusal,
 } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import type { BatchCost } from './batch-cost.ts';
+import { type BatchCost, type CostParts, sumOfCosts } from './batch-cost.ts';
 import { type BatchTicket, followBatch } from './follow.ts';
 import { provedOutcomes } from './outcomes.ts';
 
@@ -166,10 +166,7 @@ export async function costOf(
   table: Uint8Array,
   attempts: readonly BatchAttempt[],
 ): Promise<BatchCost | null> {
-  let transaction = 0n;
-  let queue = 0n;
-  let jobs = 0n;
-  let deposit = 0n;
+  const costs: CostParts[] = [];
   for (const { proved, price } of attempts) {
     if (price === null) return null;
     const own = proved.order?.cost;
@@ -177,18 +174,9 @@ export async function costOf(
       ? { queue: own.fee, jobs: own.work, deposit: own.deposit - own.refund }
       : await ask.cost(table, proved.record.number).catch(nullIfUnavailable);
     if (cost === null) return null;
-    transaction += price;
-    queue += BigInt(cost.queue);
-    jobs += BigInt(cost.jobs);
-    deposit += BigInt(cost.deposit);
+    costs.push({ ...cost, transaction: price });
   }
-  return {
-    total: `${transaction + queue + jobs + deposit}`,
-    transaction: `${transaction}`,
-    queue: `${queue}`,
-    jobs: `${jobs}`,
-    deposit: `${deposit}`,
-  };
+  return sumOfCosts(costs);
 }
 
 export async function resultOf(

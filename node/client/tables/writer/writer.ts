@@ -2,7 +2,7 @@
 import { assert } from '../../../../protocol/assert.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { Deque } from '../../../base/deque.ts';
-import { checkedKey, checkedValue, type TableMessage } from '../../../verifier/tables/batch.ts';
+import { checkedLine, type TableMessage } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkCall } from '../options.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from '../write/write-deadline.ts';
@@ -86,7 +86,7 @@ export function openWriter(parts: WriterParts): TableWriter {
     checkCall('a line of a batch', given);
     checkCall('writer.send', options);
     const { key, message } = Object(given);
-    const line = bytesOfLines([`[${checkedKey(key, 1)},${checkedValue(message, key, 1)}]`]);
+    const line = bytesOfLines([checkedLine(key, message, 1)]);
     const { timeoutMs = parts.deadline?.timeoutMs, signal = parts.deadline?.signal } =
       options ?? {};
     checkDeadline({ timeoutMs });
