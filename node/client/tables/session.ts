@@ -48,9 +48,9 @@ export type ReadSession = NodeSession & {
   readonly trace?: ProofTrace;
 };
 
-type SigningOptions = Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'>;
-
-export interface TableSession extends ReadSession, SigningOptions {
+export interface TableSession
+  extends ReadSession,
+    Pick<TransactionRequest, 'keys' | 'priceLimit' | 'retryPolicy'> {
   readonly genesis: Genesis;
   readonly account: Uint8Array;
   /** By the address of the table. */

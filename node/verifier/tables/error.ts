@@ -29,3 +29,9 @@ export function quoted(text: string): string {
 export function wrongAnswer(what: string): TableError {
   return new TableError('TABLE_ANSWER_WRONG', `the node sent ${what}`);
 }
+
+/** Reports the first flaw of a request, if it has one. @throws TableError TABLE_MALFORMED */
+export function refuseFlaws(flaws: readonly (string | false | undefined)[]): void {
+  const flaw = flaws.find(Boolean);
+  if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+}

@@ -41,7 +41,7 @@ import { oneLine } from '../../base/text.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
 import { checkedLine, keyTwice, type Streamed, type TableRow } from './batch.ts';
 import { TableError } from './error.ts';
-import { pagedInput, pagedLayout } from './legacy/paged-input.ts';
+import { pagedInput } from './legacy/paged-input.ts';
 import {
   type InputFormat,
   type PageSource,
@@ -198,11 +198,6 @@ export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>
   if (![1, 2, 3].includes(frontVersion(bytes, magic)!))
     throw new TableError('TABLE_INPUT_FOREIGN', 'this file was not saved by --table');
   return tryDecode(savedCodec, bytes)?.tables ?? null;
-}
-
-/** Rebuilds the pages of format 1 from exported rows. */
-export async function versionOfRows(given: Streamed<TableRow>): Promise<RebuiltVersion> {
-  return versionOfLines(await linesOfRows(given), pagedLayout);
 }
 
 /**

@@ -2,7 +2,7 @@
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { separatorBytesMax } from '../../../../protocol/table/trie/path.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
-import { TableError } from '../../../verifier/tables/error.ts';
+import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import { rulesOf } from '../../http/catch-up.ts';
 import type { Status } from '../../http/http.ts';
 import type { TableSession } from '../session.ts';
@@ -33,12 +33,11 @@ export function chosenFormat(
   const { separator = null, tableFormat = separator !== null || hasTransact ? 2 : 1 } = options;
   const isText = typeof separator === 'string' && separator.isWellFormed();
   const fits = isText && separator !== '' && utf8(separator).length <= separatorBytesMax;
-  const flaw = [
+  refuseFlaws([
     tableFormat !== 1 && tableFormat !== 2 && 'the table format must be the number 1 or 2',
     separator !== null && !fits && `a separator must be 1 to ${separatorBytesMax} bytes of UTF-8`,
     separator !== null && tableFormat === 1 && 'a separator needs table format 2',
-  ].find(Boolean);
-  if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+  ]);
   if (hasTransact && tableFormat === 1)
     throw new TableError(
       'TABLE_NEEDS_FORMAT_2',

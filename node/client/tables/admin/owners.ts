@@ -15,7 +15,7 @@ import {
 import { ownerCountMax } from '../../../../protocol/table/encoding/change.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { poll } from '../../../base/async.ts';
-import { TableError } from '../../../verifier/tables/error.ts';
+import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
 import { rulesOf } from '../../http/catch-up.ts';
 import { wrongAnswer } from '../read/read.ts';
@@ -64,7 +64,7 @@ export async function chosenControl(
   const { seal = false, bulk, threshold = settings.owners ? 1 : before.threshold } = settings;
   const owners = sortedAccounts(settings.owners ?? before.owners);
   const hasThreshold = settings.threshold !== undefined;
-  const flaw = [
+  refuseFlaws([
     (owners.length < 1 || owners.length > ownerCountMax) &&
       `a table has 1 to ${ownerCountMax} owners`,
     owners.length < (settings.owners?.length ?? 0) && 'an owner is listed twice',
@@ -77,8 +77,7 @@ export async function chosenControl(
     !(Number.isInteger(threshold) && threshold >= 1 && threshold <= owners.length) &&
       `the threshold must be from 1 to ${owners.length}, the number of owners`,
     ![undefined, 'owners', 'writers'].includes(bulk) && 'bulk must be owners or writers',
-  ].find(Boolean);
-  if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
+  ]);
   for (const owner of settings.owners ?? [])
     await checkRecipient(owner, 'account', { node, signal, own: account });
   const reservesBulk = bulk === undefined ? before.reservesBulk : bulk === 'owners';

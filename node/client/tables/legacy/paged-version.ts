@@ -1,5 +1,6 @@
-/** Reads a version of a table in format 1, through its list of pages. */
+/** Reads and compares the versions of a table in format 1, through their lists of pages. */
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { textEnd } from '../../../../protocol/json.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import { blobCid, listBlob, verifyListBlob } from '../../../../protocol/merkle/blob.ts';
 import { hashedList } from '../../../../protocol/merkle/list.ts';
@@ -13,14 +14,19 @@ import {
 } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { mapLimit } from '../../../base/async.ts';
-import type { TableRead } from '../../../program/local-table.ts';
+import type { TableBlobs, TableRead } from '../../../program/local-table.ts';
 import { unlessInvalid } from '../../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import { pagedLayout } from '../../../verifier/tables/legacy/paged-input.ts';
 import { type PageSource, pagesOf } from '../../../verifier/tables/pages.ts';
 import { checkedAnswer, type TableEndpoints } from '../endpoints.ts';
-import type { FormatReader, OpenedPages, VersionName } from '../read/version-reader.ts';
-import { rowsOfChangedPages, writtenPages } from './paged-changes.ts';
+import type {
+  FormatReader,
+  OpenedPages,
+  RowValues,
+  VersionName,
+  VersionPages,
+} from '../read/version-reader.ts';
 
 const concurrentPageCount = 8;
 const cachedPageCount = 64;
@@ -117,4 +123,62 @@ export function pagedVersion({ pages, page }: PageSource): OpenedPages {
     proofOf: async (fields) =>
       issueRowsProof({ ...fields, pages, linesOf: await fetchPages(fields.keys) }),
   };
+}
+
+/** Pages are compared in order, so only the pieces of one split page are needed at a time. */
+const comparedPageCount = 256;
+
+type ComparedVersion = Pick<VersionPages, 'pages' | 'find' | 'page'>;
+
+/** Reads only the pages that differ. */
+async function* rowsOfChangedPages(
+  before: ComparedVersion,
+  after: ComparedVersion,
+): AsyncGenerator<RowValues> {
+  const cache = recent<ReadonlyMap<string, string>>(comparedPageCount);
+  const valuesIn = async ({ pages, page }: ComparedVersion, index: number) => {
+    const id = hex(pages[index]!.cid);
+    const values = cache.get(id) ?? new Map(linesOfBytes(await page(index)).map(keyAndValue));
+    cache.set(id, values);
+    return values;
+  };
+  // The first pass finds new and changed rows, and the second finds deleted rows.
+  for (const side of [after, before]) {
+    const other = side === after ? before : after;
+    const shared = new Set(other.pages.map(({ cid }) => hex(cid)));
+    for (const [index, { cid }] of side.pages.entries()) {
+      if (shared.has(hex(cid))) continue;
+      for (const [key, value] of await valuesIn(side, index)) {
+        const otherValue = (await valuesIn(other, other.find(pathOf(key)))).get(key);
+        if (side === after) yield [key, otherValue ?? 'null', value];
+        else if (otherValue === undefined) yield [key, value, 'null'];
+      }
+    }
+  }
+}
+
+function keyAndValue(line: string): readonly [string, string] {
+  return [textAt(line), line.slice(textEnd(line, 1) + 1, -1)];
+}
+
+/** The rows that a local run has changed. `blobs` must have its pages and their list. */
+function writtenPages(
+  before: ComparedVersion,
+  root: Uint8Array,
+  blobs: TableBlobs,
+): AsyncGenerator<RowValues> {
+  const pages = pagesOfList(root, blobs.get(root)!);
+  return rowsOfChangedPages(
+    { ...before, page: async (index) => blobs.get(before.pages[index]!.cid) ?? before.page(index) },
+    {
+      pages,
+      find: pageFinder(pages),
+      page: async (index) => {
+        const { cid } = pages[index]!;
+        return (
+          blobs.get(cid) ?? before.page(before.pages.findIndex((old) => sameBytes(old.cid, cid)))
+        );
+      },
+    },
+  );
 }

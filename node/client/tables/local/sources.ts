@@ -13,8 +13,7 @@ import { isApplied } from '../../../../protocol/table/transact/outcomes.ts';
 import { abortable } from '../../../base/async.ts';
 import { latestHead, provedReceipt, type TableRefusal } from '../read/read.ts';
 import { type SearchPacer, type TableSession, withSignal } from '../session.ts';
-import { provedOutcomes } from '../write/outcomes.ts';
-import { type AppliedBatch, isFailure } from '../write/result.ts';
+import { type AppliedBatch, isFailure, provedOutcomes } from '../write/result.ts';
 import { groupOfBatches, type LocalGroup, localRerun, runGroupLocally } from './local-group.ts';
 import { fetchInput } from './reexecute.ts';
 

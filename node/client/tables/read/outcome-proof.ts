@@ -11,7 +11,7 @@ import type { FailureCause, OrderOutcomes } from '../../../../protocol/table/tra
 import { TableError } from '../../../verifier/tables/error.ts';
 import { nullIfCode } from '../../http/error.ts';
 import type { TableSession } from '../session.ts';
-import { provedOutcomes } from '../write/outcomes.ts';
+import { provedOutcomes } from '../write/result.ts';
 import { stateProofIn } from './many-rows.ts';
 import { audited, auditedProof, type ProvedRecord, wrongAnswer } from './read.ts';
 

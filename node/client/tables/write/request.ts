@@ -10,7 +10,7 @@ import {
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
 import { checkedValue, type TableBatch } from '../../../verifier/tables/batch.ts';
-import { TableError } from '../../../verifier/tables/error.ts';
+import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import type { TableSession } from '../session.ts';
 import { type TableEntry, tableEntries } from './entry.ts';
 import type { ApplyProgress } from './follow.ts';
@@ -108,11 +108,6 @@ export function checkTerms(options: TransitionOptions): void {
     budget < 0n && 'the budget must not be negative',
     !(Number.isSafeInteger(expected) && expected >= 0) && 'the version must be a whole number',
   ]);
-}
-
-function refuseFlaws(flaws: readonly (string | false | undefined)[]): void {
-  const flaw = flaws.find(Boolean);
-  if (flaw) throw new TableError('TABLE_MALFORMED', flaw);
 }
 
 export function checkAccepted(

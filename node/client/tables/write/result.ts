@@ -1,19 +1,31 @@
 /** Turns the receipt of a batch into its result or its error, with its cost and the outcomes of its messages. */
 import { assert } from '../../../../protocol/assert.ts';
 import { sameBytes, unhex } from '../../../../protocol/bytes.ts';
+import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import {
   requestField,
   type SignedOutcome,
 } from '../../../../protocol/receipt/table/signed-outcome.ts';
-import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
+import { notSmallCode, outcomesRootOf } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
-import { parseOutcome } from '../../../../protocol/table/transact/outcomes.ts';
+import {
+  type OrderOutcomes,
+  orderOutcomesCodec,
+  outcomesRoot,
+  parseOutcome,
+} from '../../../../protocol/table/transact/outcomes.ts';
 import { type TransitionView, transitionView } from '../../../api-schema/table-views.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
-import type { TableBatch } from '../../../verifier/tables/batch.ts';
-import { quoted, TableError, type TableErrorDetail } from '../../../verifier/tables/error.ts';
+import { type TableBatch, unlessInvalid } from '../../../verifier/tables/batch.ts';
+import {
+  quoted,
+  TableError,
+  type TableErrorDetail,
+  wrongAnswer,
+} from '../../../verifier/tables/error.ts';
+import { checkedAnswer } from '../endpoints.ts';
 import {
   nullIfUnavailable,
   type ProvedRecord,
@@ -24,7 +36,6 @@ import {
 import type { TableSession } from '../session.ts';
 import { type BatchCost, type CostParts, sumOfCosts } from './batch-cost.ts';
 import { type BatchTicket, followBatch } from './follow.ts';
-import { provedOutcomes } from './outcomes.ts';
 
 declare module '../../../verifier/tables/error.ts' {
   interface TableErrorDetail {
@@ -213,4 +224,20 @@ export async function resultOf(
     cost,
     ...(isShared && { order: { place: order.place, count: order.count } }),
   };
+}
+
+/** Accepts only the outcomes that the receipt commits to. Null unless its transactions have run. */
+export async function provedOutcomes(
+  { ask }: TableSession,
+  table: Uint8Array,
+  { record: { writer, tag }, order }: ProvedRecord,
+): Promise<OrderOutcomes | null> {
+  const root = outcomesRootOf(order);
+  if (root === null) return null;
+  return checkedAnswer(ask, async ({ orderOutcomes }) => {
+    const given = tryDecode(orderOutcomesCodec, await orderOutcomes(table, writer, `${tag}`));
+    const found = given && unlessInvalid(() => outcomesRoot(given.lines, given.outcomes));
+    if (found !== null && sameBytes(found, root)) return given;
+    throw wrongAnswer('outcomes that do not match the receipt');
+  });
 }

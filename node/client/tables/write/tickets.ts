@@ -59,26 +59,17 @@ type TermOptions = {
   readonly [Name in keyof TicketTerms]?: string | number | bigint | boolean | undefined;
 };
 
-export function ticketTerms({
-  id,
-  expected,
-  program,
-  entry,
-  fuel,
-  rounds,
-  budget,
-  inPieces,
-}: TermOptions): TicketTerms {
+export function ticketTerms(options: TermOptions): TicketTerms {
   const text = (value: TermOptions['id']): string | null => value?.toString() ?? null;
   return {
-    id: text(id),
-    expected: text(expected),
-    program: text(program),
-    entry: text(entry),
-    fuel: text(fuel),
-    rounds: text(rounds),
-    budget: text(budget),
-    inPieces: text(inPieces || undefined),
+    id: text(options.id),
+    expected: text(options.expected),
+    program: text(options.program),
+    entry: text(options.entry),
+    fuel: text(options.fuel),
+    rounds: text(options.rounds),
+    budget: text(options.budget),
+    inPieces: text(options.inPieces || undefined),
   };
 }
 

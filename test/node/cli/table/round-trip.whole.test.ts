@@ -22,13 +22,14 @@ import { openProgram } from '../../../../node/sandbox/executor/program.ts';
 import { savedResults } from '../../../../node/verifier/jobs/saved-result.ts';
 import type { VerifyHost } from '../../../../node/verifier/request.ts';
 import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
-import { rowsFile, versionOfRows } from '../../../../node/verifier/tables/input.ts';
+import { rowsFile } from '../../../../node/verifier/tables/input.ts';
 import { exportedRows } from '../../../../node/verifier/tables/json-file.ts';
 import { batchIn } from '../../../../node/verifier/tables/rows-file.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { valueText } from '../../../../protocol/table/row.ts';
 import { rounds } from '../../../support/effort.ts';
 import { all } from '../../../support/nodes/client-answers.ts';
+import { versionOfRows } from '../../../support/tables/paged-rows.ts';
 import { runItems } from '../../engines/sql/run-query.ts';
 
 const { signal } = new AbortController();

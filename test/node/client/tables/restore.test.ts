@@ -4,11 +4,11 @@ import { expect, test } from 'vitest';
 import { restoreTable } from '../../../../node/client/tables/admin/restore.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
-import { versionOfRows } from '../../../../node/verifier/tables/input.ts';
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import { blobCid, formatCid, listBlob } from '../../../../protocol/merkle/blob.ts';
 import { pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
+import { versionOfRows } from '../../../support/tables/paged-rows.ts';
 
 /** The rows of the keys from `first` on, in the order of an export. */
 async function exportOf(first: number, count: number, value: number): Promise<TableRow[]> {
