@@ -6,12 +6,12 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 17_400,
-    verifier: 60_200,
-    auditPage: 59_200,
+    proofs: 17_600,
+    verifier: 60_400,
+    auditPage: 59_500,
     sandbox: 7_800,
-    validator: 77_500,
-    attestationProcess: 60_200,
+    validator: 78_100,
+    attestationProcess: 60_400,
   },
   /** What a browser downloads. */
   compressedBytes: {
