@@ -22,6 +22,7 @@ const drawnSchema = z.object({
     'equivocating',
     'unopened',
     'unproven',
+    'passed-over',
   ]),
 });
 export type DrawnStatus = z.infer<typeof drawnSchema>['status'];

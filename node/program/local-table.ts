@@ -154,7 +154,7 @@ export function unpricedGroup(
   settings: UnpricedTable,
   orders: readonly { readonly lines: Uint8Array; readonly fuelMax: bigint }[],
 ): GroupLog {
-  const start = { table, version, root, timeMs, patch: null };
+  const start = { table, version, root, timeMs, patch: null, rules: null };
   return {
     terms: { ...start, ...settings, rate: 0n, price: 0n, allows: 'transactions', format: 2 },
     orders: orders.map((order) => ({

@@ -65,6 +65,8 @@ export type SignatureDomain =
   | 'opening'
   | 'name'
   | 'publish'
+  | 'lane-vote'
+  | 'lane-certificate'
   | 'transaction'
   | 'consent'
   | 'ready'

@@ -3,6 +3,7 @@
 import { openingShape } from '../algebra/legacy/transcript.ts';
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
+import { viewPlain } from '../codec/plain.ts';
 import {
   bigUint,
   bytesUpTo,
@@ -24,6 +25,7 @@ import {
   digestBytes,
   fuelMax,
   gossipBytesMax,
+  heightMax,
   inlineValueBytesMax,
   ledgerValueBytesMax,
   openedItemCount,
@@ -90,6 +92,30 @@ const publishShape = struct({
   value: nullable(bytesUpTo(ledgerValueBytesMax)),
 });
 
+/** A message of a certificate lane. `base` is the height of the block that ordered the task. */
+const certifiedCommon = { ...common, wave: uint(0), base: uint(heightMax) };
+const namedFields = { name: fixedBytes(digestBytes), proof: fixedBytes(digestBytes) };
+const classField = { class: oneOf(abstainClasses) };
+const signerFields = { seat: uint(seatCountMax - 1), signature: fixedBytes(signatureBytes) };
+export const dissentCountMax = 8;
+
+const answerShape = union({ claim: struct(namedFields), abstain: struct(classField) });
+/** Each voter and dissenter has the signature of its vote. */
+const certifiedShape = union({
+  claim: struct({
+    claim: laneClaimShape,
+    value: nullable(bytesUpTo(ledgerValueBytesMax)),
+    voters: list(struct(signerFields), seatCountMax, 1),
+    dissents: list(struct({ ...signerFields, ...namedFields }), dissentCountMax),
+  }),
+  abstain: struct({ voters: list(struct({ ...signerFields, ...classField }), seatCountMax, 1) }),
+});
+
+export type VoteAnswer = ShapeOf<typeof answerShape>;
+export type CertifiedResult = ShapeOf<typeof certifiedShape>;
+export type LaneVote = Extract<Statement, { kind: 'vote' }>;
+export type LaneCertificate = Extract<Statement, { kind: 'certify' }>;
+export type LaneMessage = LaneVote | LaneCertificate;
 export type Commit = ShapeOf<typeof commitShape>;
 export type Abstain = ShapeOf<typeof abstainShape>;
 export type Reveal = ShapeOf<typeof revealShape>;
@@ -104,16 +130,28 @@ const statementShape = union({
   open: openShape,
   name: nameShape,
   publish: publishShape,
+  vote: struct({ ...certifiedCommon, answer: answerShape }),
+  certify: struct({ ...certifiedCommon, result: certifiedShape }),
 });
 
 /** A message that a seat signs about its work on a job, such as a commit or a name. */
 export type Statement = ShapeOf<typeof statementShape>;
 export type StatementKind = Statement['kind'];
-export const statementKinds = ['commit', 'abstain', 'reveal', 'open', 'name', 'publish'] as const;
+export const statementKinds = [
+  'commit',
+  'abstain',
+  'reveal',
+  'open',
+  'name',
+  'publish',
+  'vote',
+  'certify',
+] as const;
 
 /** Whether the lanes of a network support a kind of statement. */
-export function knowsStatement({ hiddenLanes }: RulesFeatures, kind: StatementKind): boolean {
-  const foreign = hiddenLanes ? ['reveal', 'open'] : ['name', 'publish'];
+export function knowsStatement(features: RulesFeatures, kind: StatementKind): boolean {
+  if (kind === 'vote' || kind === 'certify') return features.certificateLanes;
+  const foreign = features.hiddenLanes ? ['reveal', 'open'] : ['name', 'publish'];
   return !foreign.includes(kind);
 }
 
@@ -124,10 +162,17 @@ const domains: { readonly [K in StatementKind]: SignatureDomain } = {
   open: 'opening',
   name: 'name',
   publish: 'publish',
+  vote: 'lane-vote',
+  certify: 'lane-certificate',
 };
 
 /** A statement with its seat's signature. */
 export type SignedStatement = { readonly statement: Statement; readonly signature: Uint8Array };
+
+export type SignedOf<Some extends Statement> = {
+  readonly statement: Some;
+  readonly signature: Uint8Array;
+};
 
 export const signedStatementShape: Shape<SignedStatement> = struct({
   statement: statementShape,
@@ -135,6 +180,11 @@ export const signedStatementShape: Shape<SignedStatement> = struct({
 });
 
 const statementCodec: Codec<Statement> = codec('statement', gossipBytesMax - 128, statementShape);
+
+/** Whether a statement is short enough to be signed. A certificate of very many seats is not. */
+export function fitsStatement(statement: Statement): boolean {
+  return viewPlain(statementShape.write(statement)).length <= statementCodec.bytesMax;
+}
 
 /** The canonical encoding of a signed statement. */
 export const signedStatementCodec: Codec<SignedStatement> = codec(

@@ -108,6 +108,21 @@ function giveName(
   return withSlot({ ...open, names }, place, { ...slot, name, proof: statement.proof });
 }
 
+/** Whether a claim has no more fuel than its lane allows, and comes with the value that the ledger needs. */
+export function fitsLane(
+  rules: LaneRules,
+  { claim, value }: Pick<Publish, 'claim' | 'value'>,
+): boolean {
+  const { needsValue = false } = rules;
+  const hasValue =
+    value === null
+      ? !needsValue || claim.valueCid === null
+      : (needsValue || value.length <= inlineValueBytesMax) &&
+        claim.valueCid !== null &&
+        sameBytes(blobCid(value), claim.valueCid);
+  return hasValue && claim.mapFuel <= laneFuelMax(rules);
+}
+
 /** A claim may be published only once it can be accepted; otherwise other seats could copy it. */
 function publish(
   lane: LaneState,
@@ -115,14 +130,7 @@ function publish(
   slot: Slot,
   { claim, value }: Publish,
 ): LaneState | string {
-  const { needsValue = false } = rules;
-  const fits =
-    value === null
-      ? !needsValue || claim.valueCid === null
-      : (needsValue || value.length <= inlineValueBytesMax) &&
-        claim.valueCid !== null &&
-        sameBytes(blobCid(value), claim.valueCid);
-  if (claim.mapFuel > laneFuelMax(rules) || !fits) return code('H10', 'LANE_VALUE_MISMATCH');
+  if (!fitsLane(rules, { claim, value })) return code('H10', 'LANE_VALUE_MISMATCH');
   const digest = claimName(rules.job, rules.lane, claim);
   const name = lane.names.findIndex((one) => sameBytes(one, digest));
   if (lane.published.some((one) => one.name === name)) return code('H10', 'LANE_KNOWN');

@@ -215,7 +215,7 @@ function endWave(lane: LaneState, rules: LaneRules, height: number): LaneState {
 /**
  * Reasons caused by the job, whichever seat runs it. The rest are transient: another seat may succeed.
  */
-const jobClasses: readonly AbstainClass[] = ['inadmissible', 'lawless'];
+export const jobClasses: readonly AbstainClass[] = ['inadmissible', 'lawless'];
 
 type Tolerance = Pick<LaneRules, 'adversarial' | 'faulty'>;
 
@@ -223,7 +223,7 @@ type Tolerance = Pick<LaneRules, 'adversarial' | 'faulty'>;
  * K, but at most f: once more than f seats have abstained, the others are too few for a quorum.
  * @see spec/protocol/lanes.md H27
  */
-function abstentionsTolerated({ adversarial, faulty }: Tolerance): number {
+export function abstentionsTolerated({ adversarial, faulty }: Tolerance): number {
   mark('H27');
   return Math.min(adversarial, faulty);
 }

@@ -14,6 +14,7 @@ export type BlockContext = {
   readonly beacon: Uint8Array;
   readonly parent: {
     readonly hash: Uint8Array;
+    readonly beacon: Uint8Array;
     readonly height: number;
     readonly view: number;
     readonly timeMs: number;

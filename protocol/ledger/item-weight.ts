@@ -12,6 +12,7 @@ import {
   jobWeight,
   lookWeight,
   signatureWeight,
+  statementWeight,
   transactionsWeightMax,
   transactionWeight,
 } from './weight.ts';
@@ -27,8 +28,7 @@ function weightOf(
       return transactionWeight(item.signed.transaction);
     case 'statement': {
       const { statement } = item.signed;
-      const bytes = 'value' in statement ? (statement.value?.length ?? 0) : 0;
-      return signatureWeight + Math.floor(bytes / 32) + lookWeight(cursor, load, statement);
+      return statementWeight(statement) + lookWeight(cursor, load, statement);
     }
     case 'job': {
       const { job } = item.signed;

@@ -18,6 +18,7 @@ import {
 import { adversaryWords, itemCount, type Job, tiers } from '../job/job.ts';
 import { type PaidFuel, paidFuelOf } from '../job/paid-fuel.ts';
 import { laneClaimShape } from '../job/statement.ts';
+import type { CertifiedLane } from '../lane/certified/lane.ts';
 import {
   type CommonLaneRules,
   commitWindowMs,
@@ -136,6 +137,11 @@ const recordShape = extended(
     fuelFold: bigUint(fuelMax),
     fuelProgram: bigUint(fuelMax),
   },
+  {
+    /** From version 7, for a task with certificate lanes: whether its own block draws it, and its time. */
+    isDrawnEarly: bool,
+    lifeMs: uint(timeMsMax),
+  },
 );
 
 /** A job as stored in the state. */
@@ -143,13 +149,23 @@ export type JobRecord = ShapeOf<typeof recordShape>;
 
 /**
  * How the seats of a lane agree on its result: they keep their claims `hidden` until one is accepted
- * (`../lane/lane.ts`), or reveal them, as the `legacy` lanes of rules 1 do.
+ * (`../lane/lane.ts`), have it `certified` by votes outside blocks (`../lane/certified/`), or reveal their
+ * claims, as the `legacy` lanes of rules 1 do.
  */
-export type LaneKind = 'hidden' | 'legacy';
+export type LaneKind = 'hidden' | 'certified' | 'legacy';
 
 /** The one decision about a job's lanes. Each layer looks up the kind in a `Record<LaneKind, …>`. */
 export function laneKindOf(record: JobRecord): LaneKind {
+  if (certifiedTermsOf(record) !== null) return 'certified';
   return featuresOfJob(record).hiddenLanes ? 'hidden' : 'legacy';
+}
+
+/** Null unless the job has certificate lanes. */
+export function certifiedTermsOf({
+  isDrawnEarly = false,
+  lifeMs,
+}: JobRecord): { readonly isDrawnEarly: boolean; readonly lifeMs: number } | null {
+  return lifeMs === undefined ? null : { isDrawnEarly, lifeMs };
 }
 
 /**
@@ -245,10 +261,8 @@ export function rulesOfLane(
 ): LaneRules {
   mark('H26');
   const plan = record.plan!;
-  const { slowItemMs, items } = record;
   const { fixedOrder, paidCombines } = featuresOfJob(record);
   const { spare, ...paid } = laterTermsOf(record);
-  const itemsOfLane = Math.floor((items + plan.lanes - 1) / plan.lanes);
   return {
     ...commonLaneRules(record, plan, parameters, lane),
     job: id,
@@ -256,12 +270,36 @@ export function rulesOfLane(
     ...(paidCombines ? { paid } : {}),
     needsValue: record.tier === 'ledger',
     perLane: leastVotes(plan, withoutSpare(plan.perLane, spare)),
-    commitWindowMs: parameters.commitWindowMs + slowWindowFactor * slowItemMs * itemsOfLane,
+    commitWindowMs: firstWindowMs(record, plan.lanes, parameters),
   };
 }
 
 /** A hidden lane waits this multiple of its items' declared time before more seats are drawn. */
 const slowWindowFactor = 2;
+
+/** The commit window of a lane's first wave. */
+export function firstWindowMs(
+  { slowItemMs, items }: JobRecord,
+  lanes: number,
+  { commitWindowMs }: NetworkParameters,
+): number {
+  return commitWindowMs + slowWindowFactor * slowItemMs * Math.floor((items + lanes - 1) / lanes);
+}
+
+/** What the record keeps of a certificate lane. It has the form of a lane with one wave. */
+export function closeCertifiedLane(
+  { outcome, claim, closed, base, slots, log }: CertifiedLane,
+  { skippedViews }: JobPlan,
+): ClosedLane {
+  return {
+    outcome,
+    claim,
+    closed,
+    waves: [{ base, skippedViews, reopened: false, seats: slots.length, commitClose: null }],
+    logRoot: listRoot(log.map((entry) => logEntryCodec.encode(entry))),
+    logSize: log.length,
+  };
+}
 
 /** What the record keeps of a hidden lane. */
 export function closeLane(lane: LaneState): ClosedLane {

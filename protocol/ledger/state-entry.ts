@@ -128,6 +128,7 @@ const name: Part = { bytes: 0, decimal: false };
 const kinds = {
   job: [digest],
   lane: [digest, number],
+  certified: [digest, number],
   account: [publicKey],
   seat: [number],
   /** The number is the block's height modulo the number of heights that are remembered. */

@@ -91,6 +91,7 @@ export const seatCodec: Codec<Seat> = codec('seat', 256, seatShape);
 export const stateKeys = {
   job: (id: Uint8Array) => concatBytes(utf8('job/'), id),
   lane: (id: Uint8Array, lane: number) => concatBytes(utf8('lane/'), id, uint64(lane)),
+  certified: (id: Uint8Array, lane: number) => concatBytes(utf8('certified/'), id, uint64(lane)),
   account: (key: Uint8Array) => concatBytes(utf8('account/'), key),
   seat: (index: number) => concatBytes(utf8('seat/'), uint64(index)),
   recent: (height: number) => concatBytes(utf8('recent/'), uint64(height % recentHeightCount)),

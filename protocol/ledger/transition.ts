@@ -232,7 +232,12 @@ function beginBlock(
     ...seal,
     version: rules.version,
     runningMs: cursor.runningMs(seal.timeMs),
-    parent: { hash: parent.hash, ...place(header), runningMs: parentRunningMs },
+    parent: {
+      hash: parent.hash,
+      beacon: header.beacon,
+      ...place(header),
+      runningMs: parentRunningMs,
+    },
   };
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin(cursor, block, rules);

@@ -9,6 +9,7 @@ import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { entryOf } from '../ledger/contract-calls.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
+import { certifiedTermsOf } from '../ledger/job-record.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';
@@ -101,7 +102,9 @@ export function awaitsDraw(chain: ChainState): boolean {
   let awaits = drawing.get(chain);
   if (awaits === undefined) {
     const cursor = new StateCursor(chain.map);
-    awaits = cursor.ordered().length > 0 || cursor.undrawn().length > 0 || hasBacklog(chain);
+    const needsBeacon = (id: Uint8Array): boolean =>
+      !certifiedTermsOf(cursor.job(id)!)?.isDrawnEarly;
+    awaits = cursor.ordered().some(needsBeacon) || cursor.undrawn().length > 0 || hasBacklog(chain);
     drawing.set(chain, awaits);
   }
   return awaits;

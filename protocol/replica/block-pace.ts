@@ -15,6 +15,7 @@ import type { LaneMove } from './lane-handler.ts';
 import { laneHandlerOf } from './lane-kinds.ts';
 import type { ReplicaState } from './state.ts';
 import { eligible, hasOffer } from './transaction-pool.ts';
+import { endsTask } from './voting/offer.ts';
 
 /** A busy leader waits for this multiple of the processor time of a block, and for at least a minimum. */
 const paceFactor = 2;
@@ -93,10 +94,10 @@ export function makesProgress(state: ReplicaState, chain: ChainState): boolean {
   return hasOffer(pool.transactions, chain) || advancesLanes(state, chain);
 }
 
-/** Whether the statements in the pool alone would let a block make progress. */
+/** Whether our certificates or the statements in the pool alone would let a block make progress. */
 function advancesLanes(state: ReplicaState, chain: ChainState): boolean {
   const { pool } = state;
-  if (pool.ofLane.size > inspectedCountMax) return true;
+  if (pool.ofLane.size > inspectedCountMax || endsTask(state, chain)) return true;
   let known = inspected.get(chain);
   if (known === undefined) inspected.set(chain, (known = new Map()));
   const accepted = new Set<string>();

@@ -1,4 +1,5 @@
 /** Starts a replica from the data that it stored before a restart. */
+
 import { mark } from '../assert.ts';
 import { hex } from '../bytes.ts';
 import { start as startEngine, step as stepEngine } from '../consensus/engine.ts';
@@ -10,7 +11,7 @@ import { type SignedStatement, statementMessage } from '../job/statement.ts';
 import { type ChainState, genesisChain, type LedgerRules } from '../ledger/chain.ts';
 import { proposalMessage } from '../ledger/header.ts';
 import { follow, keepCertificate } from './consensus-effects.ts';
-import { dutyKey, followDuties, startDuties } from './duty.ts';
+import { dutyKey, followDuties, openLanes, startDuties } from './duty.ts';
 import { engineRules, otherSeats, rulesAfter } from './epoch.ts';
 import type { Fence } from './fence.ts';
 import { emptyPool, insertStatement } from './mempool.ts';
@@ -19,6 +20,8 @@ import { readinessAt } from './readiness.ts';
 import { type Stepped, settle } from './replica.ts';
 import { emptyAgenda, type ReplicaState } from './state.ts';
 import { blockId, blockRef, takeBlock } from './tree.ts';
+import { emptyVotings } from './voting/state.ts';
+import { startVotings } from './voting/voting.ts';
 import type { SealedBlock } from './wire.ts';
 
 /** The settings that a host passes to a replica at startup. */
@@ -129,6 +132,8 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     pool: emptyPool(),
     jobs: new Map(kept.jobs.map((signed) => [hex(jobId(signed.job)), signed])),
     duties: new Map(),
+    votings: emptyVotings(),
+    disconnected: new Map(),
     said: new Map(),
     repeatAt: now,
     repeats: new WeakMap(),
@@ -164,6 +169,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     for (const effect of stepped.effects) follow(state, effect);
   }
   startDuties(state, final, kept.beacons);
+  startVotings(state, final, openLanes(final));
   followDuties(state);
   settle(state);
   const { effects } = state;

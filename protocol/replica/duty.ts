@@ -57,7 +57,7 @@ export function openDutyKeys(
 
 type OpenDraw = OpenWave & { readonly ref: LaneRef; readonly record: JobRecord };
 
-function* openLanes(chain: ChainState): Generator<LaneRef> {
+export function* openLanes(chain: ChainState): Generator<LaneRef> {
   const cursor = new StateCursor(chain.map);
   for (const job of cursor.open())
     for (let lane = 0; lane < (cursor.job(job)!.plan?.lanes ?? 0); lane++) yield { job, lane };

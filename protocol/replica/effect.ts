@@ -90,6 +90,8 @@ export type Effect =
       readonly request: SyncRequest;
     }
   | { readonly kind: 'execute'; readonly duty: Duty }
+  /** These seats have voted for the latest result of a table, so they have its rows before it is final. */
+  | { readonly kind: 'certified'; readonly table: Uint8Array; readonly keys: readonly Hex[] }
   | { readonly kind: 'forget'; readonly key: string }
   | { readonly kind: 'notice'; readonly notice: Notice }
   | { readonly kind: 'wake'; readonly at: number };
@@ -102,6 +104,8 @@ export type Notice =
   | { readonly kind: 'block-refused'; readonly height: number; readonly code: string }
   | { readonly kind: 'equivocation'; readonly seat: number; readonly view: number }
   | { readonly kind: 'job-refused' | 'transaction-refused'; readonly code: string }
+  /** Our seat has computed another result than the one that a valid certificate has. */
+  | { readonly kind: 'result-differs'; readonly job: Hex; readonly lane: number }
   | { readonly kind: 'rules-unknown'; readonly version: number }
   /** Emitted by the node, not by its replica: a watcher threw an exception. */
   | { readonly kind: 'watcher-failed'; readonly reason: string };

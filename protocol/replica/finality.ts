@@ -25,6 +25,7 @@ import { readinessAt } from './readiness.ts';
 import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
 import { pruneTransactions } from './transaction-pool.ts';
 import { dropBlock, dropOrphans, missingBelow, wantChain } from './tree.ts';
+import { learnCertificates, pruneVotings, startVotings } from './voting/voting.ts';
 import type { SealedBlock } from './wire.ts';
 
 /** Missing ancestors are requested one by one. With more than this many, a range is requested too. */
@@ -120,6 +121,7 @@ function advance(
   state.otherSeats = otherSeats(state.final, state.rules.ledger);
   if (hasJumped) renewAccusations(state);
   prune(state);
+  pruneVotings(state);
   followDuties(state);
 }
 
@@ -237,6 +239,8 @@ export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
   if (state.rules.ledger.features.guardedSeats)
     for (const { signed } of statementsIn(items)) checkCommitter(state, signed);
   startDuties(state, chain);
+  learnCertificates(state, items);
+  if (openJobs(chain).size > 0) startVotings(state, chain, new StateCursor(chain.map).drawn());
 }
 
 /** The jobs that the ledger itself has ordered in a block. */

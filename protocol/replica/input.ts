@@ -53,6 +53,13 @@ export type Input =
     }
   /** Our operator signals readiness for a rules version, or withdraws it. A restart clears this. */
   | { readonly kind: 'ready'; readonly now: number; readonly version: number | null }
+  /** Our last connection to the holder of a key has broken, or we have one again. */
+  | {
+      readonly kind: 'connection';
+      readonly now: number;
+      readonly key: Uint8Array;
+      readonly isOpen: boolean;
+    }
   /** The submitter withdraws a job that is not ordered yet. */
   | { readonly kind: 'withdrawn'; readonly now: number; readonly job: Uint8Array }
   | {

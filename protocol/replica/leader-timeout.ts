@@ -1,7 +1,10 @@
 /** How long a replica waits for the block of another leader. Nothing here affects agreement. */
+
 import { mark } from '../assert.ts';
+import { hex } from '../bytes.ts';
 import { parentOf } from '../consensus/chain.ts';
 import { isClosed } from '../ledger/epochs/epoch-change.ts';
+import { isDisconnected } from './connections.ts';
 import { busyDueAt } from './propose.ts';
 import type { ReplicaState } from './state.ts';
 import { chainAt } from './tree.ts';
@@ -24,12 +27,23 @@ export function workDueAt(state: ReplicaState): number | null {
 }
 
 /**
- * Whether the current leader has not voted for so long that it is probably down.
+ * Whether the current leader is probably down: its connection has broken, or it has not voted for long.
  * @see spec/protocol/replica.md R80
  */
-export function isLeaderAbsent({ engine: { view }, rules, voted, now }: ReplicaState): boolean {
+export function isLeaderAbsent(state: ReplicaState): boolean {
+  const {
+    engine: { view },
+    rules,
+    voted,
+    now,
+  } = state;
   const { leaderOf, self, heartbeatMs, viewTimeoutMs } = rules.engine;
   if (!rules.ledger.features.shortWindows || leaderOf(view) === self) return false;
+  if (
+    state.disconnected.size > 0 &&
+    isDisconnected(state, hex(rules.ledger.seats[leaderOf(view)]!.publicKey))
+  )
+    return true;
   const last = voted.seats.get(leaderOf(view)) ?? voted.since;
   if (
     last === null ||

@@ -24,6 +24,7 @@ import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
 import { withoutEarlyClaims } from './statement-routing.ts';
 import { draftedWorkMax, noteTrial } from './transaction-pool.ts';
 import { addOwnBlock, arrivedMs, chainAt } from './tree.ts';
+import { offeredCertificates } from './voting/offer.ts';
 import { pushedBlockCodec } from './wire.ts';
 
 /** Maximum certificates that an announcement lists: the parent's, and the Skips closest to the block. */
@@ -231,7 +232,11 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const runningMs = new StateCursor(parent.map).runningMs(isJump ? earliest : timeMs);
   const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
   const items = withoutEarlyClaims(state, parent, runningMs, offeredItems(state.pool, parent));
-  const offered = [...offeredSwitch(state, leadership), ...items];
+  const offered = [
+    ...offeredSwitch(state, leadership),
+    ...offeredCertificates(state, parent),
+    ...items,
+  ];
   const draft = draftBlock(parent, seal, offered, ledger, draftedWorkMax);
   noteRefused(state, draft.left);
   dropInvalid(state, draft.left);

@@ -11,12 +11,14 @@
  *   performs its effects, `propose.ts` proposes blocks, `finality.ts` moves the final chain.
  * - A *duty* is a lane that our seat was drawn for (`duty.ts`). The host executes it (`executions.ts`);
  *   the replica signs the statements and repeats them until a final block has ordered them.
+ * - The lanes of tables have votes and certificates instead, which stay outside the pool (`voting/`).
  * - In a large network whose seats all support it (`presence.ts`), votes go to *collectors*
  *   (`collectors.ts`) and statements to the seats that need them (`statement-routing.ts`), along the
  *   routes of `routes.ts`. Gossip is the fallback for both.
  *
  * The rules are in spec/protocol/replica.md and spec/protocol/collectors.md.
  */
+
 import { type SignedTransaction, signedTransactionCodec } from '../account/transaction.ts';
 import { assert, mark, unreachable } from '../assert.ts';
 import { type Hex, hex, sameBytes } from '../bytes.ts';
@@ -35,6 +37,7 @@ import { paceOf } from './block-pace.ts';
 import { answered, askDue, nextAskAt, rescheduleAll, wantCertificates } from './block-requests.ts';
 import { noteLateVote, relayOverdueCertificates } from './certificate-relay.ts';
 import { gossipOverdueVotes } from './collectors.ts';
+import { noteConnection, noteRunning } from './connections.ts';
 import { follow, isOwnVote, publishBallot } from './consensus-effects.ts';
 import { followDuties } from './duty.ts';
 import type { Effect } from './effect.ts';
@@ -64,6 +67,13 @@ import {
   wantReached,
 } from './tree.ts';
 import { readGossip } from './validate-gossip.ts';
+import {
+  followAll,
+  noteLaneOutcome,
+  receiveLaneMessage,
+  shiftVotings,
+  tickVotings,
+} from './voting/voting.ts';
 import type { Ballot, SyncResponse } from './wire.ts';
 
 /** The result of a step. The state that was passed in must not be used again. */
@@ -91,6 +101,7 @@ export function step(state: ReplicaState, input: Input): Stepped {
  */
 function rebase(state: ReplicaState, now: number): void {
   mark('R58');
+  shiftVotings(state, now - state.now);
   const { repeatMs } = state.rules;
   state.repeatAt = Math.min(state.repeatAt, now + repeatMs);
   state.viewSaidAt = Math.min(state.viewSaidAt, now);
@@ -125,11 +136,16 @@ function take(state: ReplicaState, input: Input): void {
       state.readyFor = input.version;
       if (state.readiness !== null) state.readiness.sayAt = 0;
       return;
+    case 'connection':
+      noteConnection(state, input);
+      followAll(state);
+      return;
     case 'withdrawn':
       mark('R69');
       removeJob(state.pool, hex(input.job));
       return;
     case 'executed': {
+      noteLaneOutcome(state, input.key, input.outcome);
       const execution = unfinishedExecutions(state).find(({ duty }) => duty.key === input.key);
       if (execution === undefined) return;
       mark('R54');
@@ -224,7 +240,10 @@ function receiveItem(state: ReplicaState, item: ItemOf<'job'> | ItemOf<'transact
 
 function receiveStatement(state: ReplicaState, signed: SignedStatement): void {
   const cursor = new StateCursor(state.final.map);
-  if (isOrdered(cursor, signed)) mark('R38');
+  const { statement, signature } = signed;
+  if (statement.kind === 'vote' || statement.kind === 'certify')
+    receiveLaneMessage(state, { statement, signature }, () => isOfItsSeat(state, cursor, signed));
+  else if (isOrdered(cursor, signed)) mark('R38');
   else if (!isOfItsSeat(state, cursor, signed)) mark('G47');
   else if (insertStatement(state.pool, signed) === 'new') {
     mark('R37');
@@ -260,6 +279,7 @@ function receiveBallot(state: ReplicaState, ballot: Ballot): void {
   const { now } = state;
   if (ballot.kind === 'vote') {
     noteVoter(state, ballot.vote.seat);
+    noteRunning(state, ballot.vote);
     checkSupport(state, ballot.vote);
     noteLateVote(state, ballot.vote);
     runEngine(state, { kind: 'vote', now, vote: ballot.vote });
@@ -334,6 +354,7 @@ export function settle(state: ReplicaState): void {
   for (let round = 0, progress = true; progress; round++) {
     assert(round < settleRoundMax, 'an input is dealt with at some time');
     recall(state);
+    tickVotings(state);
     const valid = applyReady(state);
     // Store a valid block's jobs and start its duties before anything is signed about the block.
     for (const entry of valid) learn(state, entry);
@@ -347,6 +368,7 @@ export function settle(state: ReplicaState): void {
   }
   wantReached(state);
   const fallbacks = [
+    state.votings.wakeAt,
     gossipOverdueVotes(state),
     relayOverdueCertificates(state, (certificate) =>
       publishBallot(state, { kind: 'certificate', certificate }),

@@ -16,6 +16,7 @@ import type { Duty, Effect } from './effect.ts';
 import type { Fence } from './fence.ts';
 import type { LaneOutcome } from './input.ts';
 import type { Pool } from './mempool.ts';
+import type { Votings } from './voting/state.ts';
 import type { SyncRequest } from './wire.ts';
 
 /** The settings of a replica. The per-epoch settings are replaced when the next epoch begins. */
@@ -218,6 +219,9 @@ export type ReplicaState = {
   /** Jobs that are open in a chain we hold, by id. */
   readonly jobs: Map<Hex, SignedJob>;
   readonly duties: Map<string, DutyState>;
+  readonly votings: Votings;
+  /** By key: the seats whose connection has broken, and our epoch and view at that time. */
+  readonly disconnected: Map<Hex, { readonly epoch: number; readonly view: number }>;
   /** Our statements, by subject. Each is signed once and rebroadcast until it is ordered. */
   readonly said: Map<string, SignedStatement>;
   /** When our unordered items are next rebroadcast, and when we last sent our messages for this view. */

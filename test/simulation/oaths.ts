@@ -81,7 +81,12 @@ export function oaths(
         mustBeLogged(seat, `vote/${voteName({ ...said, seat: index })}/${hex(said.block)}`);
     }
     // A seat publishes only its own statements and proposals.
-    if (message?.topic === 'statements') mustBeLogged(seat, `statement/${hex(sha256(bytes))}`);
+    // Those of certificate lanes are no evidence, so they are not logged.
+    if (
+      message?.topic === 'statements' &&
+      !['vote', 'certify'].includes(message.signed.statement.kind)
+    )
+      mustBeLogged(seat, `statement/${hex(sha256(bytes))}`);
     if (message?.topic === 'proposals')
       mustBeLogged(seat, `proposal/${hex(headerHash(message.proposal.header))}`);
   };

@@ -197,6 +197,7 @@ export class SimulatedLedger {
     const own = { height, view: height, timeMs, proposer: height % seats };
     const parent = {
       hash: zeroDigest,
+      beacon: hash('dev', seed, below),
       height: below,
       view: below,
       timeMs: before,

@@ -551,7 +551,7 @@ async function noteUnknownVote(parts: Parts, state: ReplicaState, vote: Vote): P
 
 /** Dispatches one effect that the driver does not handle itself. */
 function perform(
-  { network, options }: Parts,
+  { network, options, tables }: Parts,
   duties: Duties,
   ask: Ask,
   effect: Exclude<Effect, { kind: 'send' }>,
@@ -565,6 +565,9 @@ function perform(
       return;
     case 'execute':
       duties.execute(effect.duty);
+      return;
+    case 'certified':
+      tables.noteVoters(effect.table, effect.keys);
       return;
     case 'forget':
       duties.forget(effect.key);

@@ -13,6 +13,8 @@ const tableCountMax = 1_024;
 export type GroupSeats = {
   /** Call this with each final state. */
   readonly follow: (final: FinalView) => void;
+  /** Call this with the voters of each certificate. The next lane needs them before the certificate is final. */
+  readonly note: (table: Uint8Array, keys: readonly Hex[]) => void;
   /** The keys of the seats of the last group that has ended. They are only a hint about whom to ask first. */
   readonly of: (table: Uint8Array) => readonly Hex[];
 };
@@ -22,6 +24,7 @@ export function groupSeats(): GroupSeats {
   const running = new Map<Hex, { readonly job: Uint8Array; readonly keys: readonly Hex[] }>();
   return {
     of: (table) => ended.get(hex(table)) ?? [],
+    note: (table, keys) => ended.set(hex(table), keys),
     follow: ({ chain, rules }) => {
       const cursor = new StateCursor(chain.map);
       for (const [table, { job, keys }] of running) {

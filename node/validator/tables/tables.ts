@@ -32,7 +32,7 @@ import type { KeptPrograms } from '../runtime/machines/programs.ts';
 import { holderAsker } from './ask-holders.ts';
 import { createTableIndex } from './catalog.ts';
 import { conversionFollower } from './conversion.ts';
-import { groupSeats } from './group-seats.ts';
+import { type GroupSeats, groupSeats } from './group-seats.ts';
 import { startHolder, type TableHolder } from './holder.ts';
 import { inputPinner } from './input-pins.ts';
 import { openTableJournal, type TableJournalOptions } from './journal/journal.ts';
@@ -67,6 +67,7 @@ export type TableKeeping = {
     stateProof: JournalWriterParts['stateProof'],
   ) => void;
   readonly follow: (final: FinalView) => void;
+  readonly noteVoters: GroupSeats['note'];
   /** Answers a peer's request about pages. */
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
   readonly stop: () => Promise<void>;
@@ -301,6 +302,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     face,
     lane: { shelf, supply, keepings, tries, wrote: late.holder.look, running },
     noteKey: tables.index.noteKey,
+    noteVoters: tables.drawn.note,
     answer: tables.answer,
     stop: async () => {
       stopped.abort();

@@ -4,7 +4,7 @@ import { hex } from '../../bytes.ts';
 import { type LaneState, lastWave } from '../../lane/lane.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { behind } from '../weight.ts';
-import { laneEntry } from './lane-entry.ts';
+import { anyLane, laneEntry } from './lane-entry.ts';
 
 /** The length of one tick of the agenda, in milliseconds. */
 export const tickMs = 64;
@@ -19,10 +19,19 @@ export function keepLane(
   after: LaneState,
 ): void {
   laneEntry(cursor, ref.job, ref.lane).set(after);
-  cursor.touched.set(`${hex(ref.job)}/${ref.lane}`, ref);
+  touch(cursor, ref);
   const { dueMs } = lastWave(after);
-  if (before === null || lastWave(before).dueMs !== dueMs)
-    lookAt(cursor, ref, Math.floor((dueMs + tickMs - 1) / tickMs));
+  if (before === null || lastWave(before).dueMs !== dueMs) lookAt(cursor, ref, tickAt(dueMs));
+}
+
+/** Has the end of this block check a lane. */
+export function touch(cursor: StateCursor, ref: LaneRef): void {
+  cursor.touched.set(`${hex(ref.job)}/${ref.lane}`, ref);
+}
+
+/** The first tick that is not before a time. */
+export function tickAt(timeMs: number): number {
+  return Math.floor((timeMs + tickMs - 1) / tickMs);
 }
 
 /** Schedules a check of a lane for a tick. */
@@ -54,8 +63,7 @@ export function duePage(cursor: StateCursor, tick: number): readonly LaneRef[] {
 export function nextLookMs(cursor: StateCursor, fromMs: number, toMs: number): number {
   if (behind(cursor, 'lanes').get() !== null) return fromMs;
   // The deadlines of a lane stay in the agenda after the lane has ended.
-  const isOpen = ({ job, lane }: LaneRef): boolean =>
-    laneEntry(cursor, job, lane).get()?.outcome === 'open';
+  const isOpen = (ref: LaneRef): boolean => anyLane(cursor, ref)?.outcome === 'open';
   for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++)
     if (cursor.due(tick).some(isOpen) || cursor.duePages(tick).get() !== null) return tick * tickMs;
   return toMs;

@@ -1,8 +1,10 @@
 /** Plans the draw of a job: how many seats check it, and in which public order they are drawn. */
 
+import { hex } from '../../bytes.ts';
 import { assumedAdversary } from '../../job/job.ts';
+import { recent } from '../../lru.ts';
 import { jobLaneCountMax } from '../../params.ts';
-import { drawId, drawSeats } from '../../sampling/draw.ts';
+import { drawId, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
 import { adversarialSeats, planFor, skippedViews, votesNeeded } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
@@ -77,3 +79,20 @@ export function waveDrawId(block: BlockContext, wave: number, rules: LedgerRules
     beacon: block.beacon,
   });
 }
+
+/** All seats, in the order of a lane. @see spec/protocol/lanes.md F12 */
+export function orderOfLane(
+  record: JobRecord,
+  lane: number,
+  network: Uint8Array,
+): readonly number[] {
+  const { seats, perLane, offset, lanesMax } = record.plan!;
+  const draw = { network, height: record.includedHeight, wave: 0, beacon: record.beacon!, seats };
+  const name = `${hex(network)}/${draw.height}/${hex(draw.beacon)}/${seats}`;
+  const order = permutations.get(name) ?? drawSeats(draw);
+  permutations.set(name, order);
+  return laneOrder(order, perLane, laneCut({ offset, lane, lanesMax }));
+}
+
+// Cached, because all lanes of all jobs in a block use the same permutation.
+const permutations = recent<readonly number[]>(64);

@@ -3,15 +3,16 @@
 import type { JobEnd, Settlement } from '../../../contracts-sim/contracts.ts';
 import { assert, mark } from '../../assert.ts';
 import type { AbstainClass } from '../../job/statement.ts';
+import type { CertifiedLane } from '../../lane/certified/lane.ts';
 import type { LaneState } from '../../lane/lane.ts';
 import type { LegacyLane } from '../../lane/legacy/lane.ts';
 import { mapGet, type StateMap } from '../../merkle/map.ts';
 import { type MapProof, proveKey } from '../../merkle/proof.ts';
 import type { LedgerRules } from '../chain.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
-import type { JobRecord } from '../job-record.ts';
+import { type JobRecord, laneKindOf } from '../job-record.ts';
 import { type StateCursor, stateKeys } from '../state.ts';
-import { laneEntry } from './lane-entry.ts';
+import { certifiedEntry, laneEntry } from './lane-entry.ts';
 
 /**
  * A snapshot of a job from the block that ended it. That block removes the job's lanes from the state.
@@ -22,6 +23,8 @@ export type EndedJob = {
   /** The job's lanes: in `lanes` under rules 1, and in `hidden` under all later rules. */
   readonly lanes: readonly LegacyLane[];
   readonly hidden: readonly LaneState[];
+  /** Instead of either, for a task with certificate lanes. */
+  readonly certified?: readonly CertifiedLane[];
   readonly payments: Settlement['payments'];
   /** Set once the block is final, if the record will leave the state. */
   readonly end?: ProvedEnd;
@@ -58,13 +61,13 @@ export type LaneEnd = {
 type End = { readonly state: JobEnd['outcome']; readonly reason: string };
 
 /** How a job ends, given how its lanes ended; null while the job is still running. */
-export function jobEnd(lanes: readonly LaneEnd[]): End | null {
+export function jobEnd(lanes: readonly LaneEnd[], expiryReason = 'JOB_OUT_OF_WAVES'): End | null {
   if (lanes.some((lane) => lane.outcome === 'contradiction'))
     return endOf('L34', 'voided', 'LANE_CONTRADICTION');
   const abstained = lanes.map((lane) => lane.abstained).find((name) => name !== null);
   if (abstained != null) return endOf('L35', 'voided', abstainReasons[abstained]);
   if (lanes.some((lane) => lane.outcome === 'expired'))
-    return endOf('L36', 'expired', 'JOB_OUT_OF_WAVES');
+    return endOf('L36', 'expired', expiryReason);
   if (!lanes.every((lane) => lane.outcome === 'accepted')) return null;
   return lanes.every(({ hasValue }) => hasValue)
     ? endOf('L38', 'settled', 'JOB_SETTLED')
@@ -95,11 +98,16 @@ export function endJob(
   rules: LedgerRules,
 ): Pick<EndedJob, 'record' | 'payments'> {
   const payments = pay(cursor, record, state, work, rules);
-  // Lanes of all kinds have the same keys.
-  for (const lane of record.lanes.keys()) laneEntry(cursor, id, lane).set(null);
+  removeLanes(cursor, id, record);
   const last: JobRecord = { ...record, state, reason, escrow: 0n };
   cursor.setJob(id, last);
   return { record: last, payments };
+}
+
+export function removeLanes(cursor: StateCursor, id: Uint8Array, record: JobRecord): void {
+  // The lanes of rules 1 have the keys of hidden lanes.
+  const entryOf = laneKindOf(record) === 'certified' ? certifiedEntry : laneEntry;
+  for (let lane = 0; lane < (record.plan?.lanes ?? 0); lane++) entryOf(cursor, id, lane).set(null);
 }
 
 /**

@@ -6,7 +6,7 @@
  */
 
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
-import { assert, mark, present } from '../../assert.ts';
+import { assert, mark } from '../../assert.ts';
 import { byteText, hex } from '../../bytes.ts';
 import { claimFuel, type WaveDraw } from '../../lane/common.ts';
 import {
@@ -19,17 +19,24 @@ import {
 } from '../../lane/lane.ts';
 import { abstainedWhy, awaitsDraw, type BlockEnd, drawWave, endBlock } from '../../lane/phases.ts';
 import { votesFor } from '../../lane/votes.ts';
-import { recent } from '../../lru.ts';
-import { cutLane, drawSeats, laneCut, laneOrder } from '../../sampling/draw.ts';
+import { cutLane, laneCut } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
-import { closeLane, featuresOfJob, type JobRecord, rulesOfLane } from '../job-record.ts';
+import {
+  closeLane,
+  featuresOfJob,
+  type JobRecord,
+  laneKindOf,
+  rulesOfLane,
+} from '../job-record.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { keepLane, lookAt, tickMs } from './agenda.ts';
-import { permutation, planJob, waveDrawId } from './draw.ts';
+import { endCertifiedJob, followCertifiedLane, openCertifiedJob } from './certified.ts';
+import { earlyDraws } from './certified-draw.ts';
+import { orderOfLane, permutation, planJob, waveDrawId } from './draw.ts';
 import { type EndedJob, endedLaneFields, endJob, jobEnd, type LaneEnd } from './end.ts';
-import { laneEntry } from './lane-entry.ts';
+import { certifiedEntry, laneEntry } from './lane-entry.ts';
 
 /** The number of blocks for which the record of an ended job stays in the state. */
 export const recordStayBlocks = 8_192;
@@ -56,11 +63,21 @@ export function drawJobs(
   cursor.setLeaving(block.height, []);
   const drawn: LaneRef[] = [];
   const ids = cursor.ordered();
-  const order = ids.length === 0 ? [] : permutation(block, 0, rules, rules.seats.length);
-  for (const id of ids)
-    drawn.push(
-      ...(work(cursor, id, () => drawJob(cursor, id, order, drawn.length, block, rules)) ?? []),
+  const early = new Map(
+    earlyDraws(cursor, block.parent, rules).map(({ id, record }) => [hex(id), record]),
+  );
+  const order = ids.length === early.size ? [] : permutation(block, 0, rules, rules.seats.length);
+  let offset = 0;
+  for (const id of ids) {
+    const record = early.get(hex(id));
+    const lanes = work(cursor, id, () =>
+      record
+        ? openCertifiedJob(cursor, id, record, block, rules)
+        : drawJob(cursor, id, order, offset, block, rules),
     );
+    drawn.push(...(lanes ?? []));
+    if (record === undefined) offset += lanes?.length ?? 0;
+  }
   if (ids.length > 0) cursor.setOrdered([]);
   for (const ref of cursor.undrawn())
     if (work(cursor, ref.job, () => drawFurther(cursor, ref, block, rules)) !== null)
@@ -89,6 +106,10 @@ function drawJob(
     plan,
     ...kept,
   };
+  if (laneKindOf(record) === 'certified') {
+    mark('CT3');
+    return openCertifiedJob(cursor, id, running, block, rules);
+  }
   cursor.setJob(id, running);
   const { skippedViews, lanesMax, perLane } = plan;
   const named = { base: block.parent.height, drawId: waveDrawId(block, 0, rules), skippedViews };
@@ -114,7 +135,7 @@ function drawFurther(
     base: block.parent.height,
     drawId: waveDrawId(block, lane.waves.length, rules),
     ...(featuresOfJob(record).fixedOrder
-      ? firstOrder(record, ref.lane, rules)
+      ? { skippedViews: 0, order: orderOfLane(record, ref.lane, rules.network) }
       : freshOrder(cursor, record, lane, block, rules)),
   };
   const laneRules = rulesOfLane(ref.job, record, rules.genesis.parameters, ref.lane);
@@ -122,20 +143,6 @@ function drawFurther(
 }
 
 type WaveOrder = Pick<WaveDraw, 'order' | 'skippedViews'>;
-
-/** The order of a lane's first wave. @see spec/protocol/lanes.md F12 */
-function firstOrder(record: JobRecord, lane: number, { network }: LedgerRules): WaveOrder {
-  const { seats, perLane, offset, lanesMax } = record.plan!;
-  const beacon = present(record.beacon, 'the beacon of a job with a fixed order');
-  const draw = { network, height: record.includedHeight, wave: 0, beacon, seats };
-  const name = `${hex(network)}/${draw.height}/${hex(draw.beacon)}/${seats}`;
-  const order = permutations.get(name) ?? drawSeats(draw);
-  permutations.set(name, order);
-  return { skippedViews: 0, order: laneOrder(order, perLane, laneCut({ offset, lane, lanesMax })) };
-}
-
-// Cached, because all lanes of all jobs in a block use the same permutation.
-const permutations = recent<readonly number[]>(64);
 
 /** A permutation from this block's beacon, over the job's original seats even in a later epoch. */
 function freshOrder(
@@ -170,9 +177,18 @@ export function endJobs(
   const inspected = new Set<string>();
   for (const ref of [...due(cursor, block), ...cursor.touched.values()]) {
     const name = `${hex(ref.job)}/${ref.lane}`;
-    const before = laneEntry(cursor, ref.job, ref.lane).get();
-    if (inspected.has(name) || before === null || before.outcome !== 'open') continue;
+    if (inspected.has(name)) continue;
     inspected.add(name);
+    if (
+      rules.features.certificateLanes &&
+      certifiedEntry(cursor, ref.job, ref.lane).get() !== null
+    ) {
+      if (work(cursor, ref.job, () => followCertifiedLane(cursor, ref, block, rules)))
+        closed.set(hex(ref.job), ref.job);
+      continue;
+    }
+    const before = laneEntry(cursor, ref.job, ref.lane).get();
+    if (before === null || before.outcome !== 'open') continue;
     const after = work(cursor, ref.job, () => followLane(cursor, ref, before, block, rules));
     if (after === null) continue;
     if (awaitsDraw(after)) undrawn.push(ref);
@@ -217,6 +233,7 @@ function endIfDone(
   rules: LedgerRules,
 ): readonly EndedJob[] {
   const record = cursor.job(id)!;
+  if (laneKindOf(record) === 'certified') return endCertifiedJob(cursor, id, block, rules);
   const lanes = Array.from({ length: record.plan!.lanes }, (_, lane) =>
     laneEntry(cursor, id, lane).existing(),
   );

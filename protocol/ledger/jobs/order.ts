@@ -28,6 +28,7 @@ import { type JobRecord, recordedTerms, rulesOfLane } from '../job-record.ts';
 import type { StateCursor } from '../state.ts';
 import { taskStore } from '../tasks/store.ts';
 import { keepLane } from './agenda.ts';
+import { orderCertificate } from './certified.ts';
 import { laneEntry } from './lane-entry.ts';
 
 /**
@@ -111,14 +112,17 @@ export function orderSeatStatement(
   rules: LedgerRules,
   order: OrderStatement = orderInLane,
 ): string | null {
-  const { statement } = signed;
+  const { statement, signature } = signed;
+  if (statement.kind === 'vote') return code('CT6', 'BLOCK_ITEM_MALFORMED');
+  if (statement.kind === 'certify')
+    return orderCertificate(cursor, { statement, signature }, block, rules);
   const record = cursor.job(statement.job);
   if (record === null) return code('L29', 'STATEMENT_JOB_UNKNOWN');
   if (record.plan === null || !cursor.hasLane(statement.job, statement.lane))
     return code('L30', 'STATEMENT_JOB_NOT_RUNNING');
   const seat = seatsOf(cursor, record.plan, rules)[statement.seat];
   const message = statementMessage(statement, rules.network);
-  if (seat === undefined || !rules.suite.verify(seat.publicKey, message, signed.signature))
+  if (seat === undefined || !rules.suite.verify(seat.publicKey, message, signature))
     return code('L31', 'STATEMENT_SIGNATURE');
   const refusal = order(cursor, record, signed, block, rules);
   if (refusal === null) mark('L32');

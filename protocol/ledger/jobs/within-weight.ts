@@ -8,7 +8,7 @@ import { jobFaultCode, survives } from '../item-fault.ts';
 import type { LaneRef, StateCursor } from '../state.ts';
 import { backlogLimit, behind, catchUp, jobWeight, laneWeight, lookWeight } from '../weight.ts';
 import { duePage, tickMs } from './agenda.ts';
-import { type EndedJob, endedLaneFields } from './end.ts';
+import { type EndedJob, endedLaneFields, removeLanes } from './end.ts';
 import { drawJobs, endJobs, type JobPace, retire } from './jobs.ts';
 import { laneEntry } from './lane-entry.ts';
 
@@ -87,7 +87,7 @@ function voidJob(cursor: StateCursor, id: Uint8Array, ended: number): EndedJob {
     laneEntry(cursor, id, lane),
   );
   const lanes = entries.flatMap((entry) => entry.get() ?? []);
-  for (const entry of entries) entry.set(null);
+  removeLanes(cursor, id, before);
   cursor.setTokens(submitter, cursor.tokens(submitter) + escrow);
   const record = { ...before, state: 'voided', reason: jobFaultCode, escrow: 0n, ended } as const;
   cursor.setJob(id, record);

@@ -1,10 +1,9 @@
 /** The job of a group: chooses its orders, and applies its result. */
 
-import { assert, mark, present } from '../../assert.ts';
+import { assert, mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
 import { jobId } from '../../job/job.ts';
-import { votesFor } from '../../lane/votes.ts';
 import {
   type GroupResult,
   type GroupTerms,
@@ -16,10 +15,11 @@ import {
 } from '../../table/encoding/orders.ts';
 import { groupRules } from '../../table/terms.ts';
 import type { BlockContext } from '../context.ts';
-import { rulesOfLane } from '../job-record.ts';
+import { chooseCertifiedLanes } from '../jobs/certified-draw.ts';
 import { planOf } from '../jobs/draw.ts';
-import { type EndedJob, endedLanes } from '../jobs/end.ts';
+import type { EndedJob } from '../jobs/end.ts';
 import { openJob } from '../jobs/order.ts';
+import { votersOf } from '../task-payment.ts';
 import type { GroupTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, turnLossExponent } from '../tasks/task.ts';
 import { hasFormat, roomFor } from './deposit.ts';
@@ -66,7 +66,14 @@ function termsOf(
   if (allows !== 'transactions') return { ...terms, allows, format: 1, patch: null };
   assert(head.format === 2, 'only a table of format 2 runs transactions');
   const { format, patch, createdMs } = head;
-  return { ...terms, allows, format, patch, owners: controlOf(head).owners, createdMs };
+  const { features, version: rules } = ledger.rules;
+  if (features.rulesInCalls) mark('CT16');
+  const known = {
+    owners: controlOf(head).owners,
+    createdMs,
+    rules: features.rulesInCalls ? rules : null,
+  };
+  return { ...terms, allows, format, patch, ...known };
 }
 
 /**
@@ -113,26 +120,14 @@ export function orderGroup(
   const slowItemMs = Math.min(job.slowItemMs + batchMs * timeUnits(chosen), slowItemMsMax);
   cursor.events.push({ kind: 'group-job', table, job: jobId(job) });
   openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
+  chooseCertifiedLanes(cursor, jobId(job), true, rules);
 }
 
 /** A seat stores the new pages before it votes, so a vote is as good as `stored`. @see spec/protocol/orders.md Z69 */
-export function noteVoters(
-  { cursor, rules }: TaskLedger,
-  { table }: GroupTask,
-  ended: EndedJob,
-): void {
+export function noteVoters(ledger: TaskLedger, { table }: GroupTask, ended: EndedJob): void {
   mark('Z69');
-  const { id, record } = ended;
-  const lane = present(endedLanes(ended)[0], 'the lane of a task');
-  if (lane.accepted === null) return;
-  const isVote = votesFor(
-    lane,
-    rulesOfLane(id, record, rules.genesis.parameters, 0),
-    lane.accepted,
-  );
-  const voters = new Set(lane.slots.filter(isVote).map(({ seat }) => seat));
-  const place = orderStore(cursor, table).group();
-  if (2 * voters.size > tableHolders(record, rules)[0]!.length)
+  const place = orderStore(ledger.cursor, table).group();
+  if (2 * votersOf(ledger, ended).voterCount > tableHolders(ended.record, ledger.rules)[0]!.length)
     place.set({ ...place.existing(), isHeld: true });
 }
 

@@ -9,10 +9,12 @@ import {
   notSmallCode,
   type OrderResult,
   orderCharges,
+  orderLimitsOf,
   outcomesRootOf,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
 import { tableFailure } from '../../table/failure.ts';
+import { featuresOfJob } from '../job-record.ts';
 import { payTurn } from '../task-payment.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { tableDepositOf } from './deposit.ts';
@@ -50,8 +52,40 @@ export function orderFee(
 export const keptOutcomes = { count: 64, ms: 600_000 };
 
 /** What an order pays for its work. */
-function workCharge({ terms }: RunningGroup, order: TableOrder, result: OrderResult): bigint {
+function workCharge(
+  { terms }: RunningGroup,
+  order: TableOrder,
+  result: Pick<OrderResult, 'fuel' | 'growth'>,
+): bigint {
   return minBigInt(orderCharges(terms, result).work, order.budget);
+}
+
+/** The ends of a job that its orders can cause, and that have kept the seats and the table busy. */
+const stallReasons = [
+  'JOB_OUT_OF_TIME',
+  'JOB_OUT_OF_WAVES',
+  'PROGRAM_TOO_SLOW',
+  'PROGRAM_UNRUNNABLE',
+];
+
+/**
+ * What the orders of a group without a result pay. It has no earners, so the tokens leave circulation.
+ * @see spec/protocol/certificates.md CT15
+ */
+function stallCharges(
+  { cursor }: TaskLedger,
+  { stage }: TableRun,
+  group: RunningGroup,
+  orders: readonly TableOrder[],
+): readonly bigint[] {
+  const record = stage.kind === 'computing' ? cursor.job(stage.job) : null;
+  const hasStalled =
+    record !== null && featuresOfJob(record).chargedStalls && stallReasons.includes(record.reason);
+  if (!hasStalled || orders.length > 1) return [];
+  mark('CT15');
+  return orders.map((order) =>
+    workCharge(group, order, { fuel: orderLimitsOf(order).fuel, growth: 0 }),
+  );
 }
 
 /** An order in the form of a batch that has begun. Its budget is settled separately. */
@@ -195,7 +229,9 @@ export function endGroup(
   const needed = tableDepositOf(outcome.kind === 'done' ? outcome : head, ledger.price);
   const increase = needed - tableDepositOf(head, ledger.price);
   const freed = head.deposit - minBigInt(head.deposit, needed);
-  const charges = result?.results.map((own, at) => workCharge(group, orders[at]!, own)) ?? [];
+  const charges =
+    result?.results.map((own, at) => workCharge(group, orders[at]!, own)) ??
+    stallCharges(ledger, run, group, orders);
   payTurn(ledger, group.earners, total(charges));
   const shares = depositShares(group, orders, increase);
   // An order may have failed only because of an earlier one, which the failure of the group undoes.

@@ -4,14 +4,17 @@
  * `replay.ts` implements it for today's lanes, and `legacy/replay.ts` for those of rules 1.
  * `lane-kinds.ts` chooses between them.
  */
+
 import { mark } from '../../assert.ts';
 import { messageHash } from '../../job/statement.ts';
+import type { CertifiedVerdict } from '../../lane/certified/lane.ts';
 import { type CommonLaneRules, logEntryCodec, type WaveDraw } from '../../lane/common.ts';
 import type { LegacySlotVerdict } from '../../lane/legacy/lane.ts';
 import type { SlotVerdict } from '../../lane/votes.ts';
 import type { NetworkParameters } from '../../ledger/genesis.ts';
 import type { Header } from '../../ledger/header.ts';
-import type { ClosedLane, JobRecord } from '../../ledger/job-record.ts';
+import type { ClosedLane, JobPlan, JobRecord } from '../../ledger/job-record.ts';
+import type { DrawnNetwork } from '../../ledger/jobs/certified-draw.ts';
 import type { LoggedStatement } from './receipt.ts';
 
 export type LaneAuditor = {
@@ -41,10 +44,12 @@ export type ReplayInput = {
   /** The draw of a wave in the record. */
   readonly drawOf: (wave: number) => WaveDraw;
   readonly headerAt: (height: number) => Header;
+  readonly network: DrawnNetwork;
+  readonly plan: JobPlan;
 };
 
 /** What a drawn seat did in a wave. */
-export type SeatVerdict = LegacySlotVerdict | SlotVerdict;
+export type SeatVerdict = LegacySlotVerdict | SlotVerdict | CertifiedVerdict;
 
 /** A replayed lane, in a form that is independent of the network's version. */
 export type ReplayedLane = {

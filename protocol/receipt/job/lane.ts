@@ -95,7 +95,14 @@ export function checkLaneLog(
   const auditor = laneAuditorOf(record);
   const audited = { id: proved.id, record, parameters: network.genesis.parameters, lane };
   const drawOf = drawsOf(lane, question);
-  const state = auditor.replay(audited, { closed, log: carried.log, drawOf, headerAt });
+  const state = auditor.replay(audited, {
+    closed,
+    log: carried.log,
+    drawOf,
+    headerAt,
+    network,
+    plan: proved.plan,
+  });
   if (typeof state === 'string')
     return wrong('V32', 'AUDIT_REPLAY', `the lane's message log violates the protocol: ${state}`);
   const encode = (end: typeof closed): Uint8Array =>
@@ -227,6 +234,7 @@ const verdictWords: Readonly<Record<SeatVerdict, string>> = {
   agreed: 'agreed',
   dissenting: 'reported a different result',
   silent: 'did not answer in time',
+  'passed-over': 'took no part in the certificate',
   abstaining: 'declined the job',
   equivocating: 'signed conflicting messages',
   unopened: 'did not provide the requested samples',

@@ -105,19 +105,21 @@ const largeGroupTermsFields = {
   format: uint(2, 1) as Shape<TableFormat>,
   ...patchField,
 };
-/** `allows` names the most capable kind of order that the group can run. */
+const transactionTermsFields = {
+  ...largeGroupTermsFields,
+  /** What a transaction learns about its table. */
+  owners: list(addressShape, ownerCountMax, 1),
+  createdMs: uint(timeMsMax),
+};
+/**
+ * `allows` names the most capable kind of order that the group can run. `rules` is the version that
+ * transactions are told, from rules 7.
+ */
 export const groupTermsShape = layouts(
   variant(struct(groupTermsFields), { allows: 'small', format: 1, patch: null }),
   variant(struct(largeGroupTermsFields), { allows: 'large' }),
-  variant(
-    struct({
-      ...largeGroupTermsFields,
-      /** What a transaction learns about its table. */
-      owners: list(addressShape, ownerCountMax, 1),
-      createdMs: uint(timeMsMax),
-    }),
-    { allows: 'transactions' },
-  ),
+  variant(struct(transactionTermsFields), { allows: 'transactions', rules: null }),
+  variant(struct({ ...transactionTermsFields, rules: uint(255, 7) }), { allows: 'transactions' }),
 );
 export type GroupTerms = ShapeOf<typeof groupTermsShape>;
 export type TransactionTerms = Extract<GroupTerms, { allows: 'transactions' }>;

@@ -80,7 +80,7 @@ export class GroupTransactions {
    */
   *run(order: TableOrder, place: number, limit: bigint): TableWork<TransactedOrder> {
     mark('Z131');
-    const { table, owners, createdMs, timeMs } = this.#terms;
+    const { table, owners, createdMs, timeMs, rules } = this.#terms;
     const { overlay } = this.#rows;
     const { separator } = overlay.view;
     const { lines, rows: prefetched } = yield* this.#prefetcher.take(place);
@@ -98,6 +98,7 @@ export class GroupTransactions {
       createdMs,
       timeMs,
       separator,
+      ...(rules !== null && { rules }),
     };
     const prefetch = this.#prefetcher.canPrepare(place + 1)
       ? (sample: KeySample) => this.#prefetcher.prepare(place + 1, sharedPatterns(sample, lines))

@@ -14,7 +14,7 @@ import { motionCountMax, motionStore } from '../../../protocol/ledger/epochs/mot
 import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';
 import { tokensMax as tokens } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
-import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
+import { certifiedEntry, laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import {
   inboxCountMax,
@@ -251,6 +251,18 @@ const transition = {
 } as const;
 
 const largest: Record<StateKeyKind, readonly Largest[]> = {
+  certified: at(({ cursor }) => certifiedEntry(cursor, id, 0), {
+    outcome: 'accepted',
+    base: height,
+    drawId: id,
+    dueMs: timeMs,
+    overdue: height,
+    closed: height,
+    claim: { laneRoot: id, valueCid: cid, mapFuel: limit.fuelMax },
+    abstained: 'lawless',
+    slots: times(seats, { seat: seats - 1, verdict: 'passed-over', isPaid: true }),
+    log: [{ kind: 'certify', seat: seats - 1, wave: 0, height, message: id }],
+  }),
   job: by(
     (c) => c.job(id),
     (c, one) => c.setJob(id, one),
@@ -590,6 +602,7 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
       price: tokens,
       room: serial,
       allows: 'transactions',
+      rules: 255,
       format: 2,
       patch: cid,
       owners: times(16, id),

@@ -65,6 +65,7 @@ export function nextBlock(world: LedgerWorld, stepMs = 1_000): BlockContext {
     ...{ version: world.nextRules().version, proposer: 0, beacon: hash('beacon', header.height) },
     parent: {
       hash: id,
+      beacon: header.beacon,
       height: header.height,
       view: header.view,
       timeMs: header.timeMs,

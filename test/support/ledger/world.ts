@@ -60,6 +60,7 @@ import { defaultRules, featuresOf } from '../../../protocol/versions.ts';
 import { simulatedCrypto } from '../../simulation/crypto.ts';
 import { type Lie, simulatedLimits, simulatedSum } from '../../simulation/lane.ts';
 import { laneTranscript, subtaskWork } from '../lane/work-commitments.ts';
+import { scriptedLanes } from './certified-seats.ts';
 
 /** The keys of a world. Accounts and seats have separate keys. */
 export type WorldKeys = {
@@ -251,9 +252,10 @@ export class LedgerWorld {
   /** All statements that the seats would send in the current state. */
   due(): readonly SignedStatement[] {
     const cursor = new StateCursor(this.tip.map);
-    return cursor.open().flatMap((id) => {
+    const certificates = scriptedLanes(this).flatMap((lane) => lane.due() ?? []);
+    const statements = cursor.open().flatMap((id) => {
       const record = cursor.job(id)!;
-      const lanes = record.plan?.lanes ?? 0;
+      const lanes = laneKindOf(record) === 'certified' ? 0 : (record.plan?.lanes ?? 0);
       return Array.from({ length: lanes }, (_, lane) => lane).flatMap((lane) => {
         if (laneKindOf(record) === 'hidden') return this.#dueHidden(id, record, lane);
         const state = legacyLaneEntry(cursor, id, lane).existing();
@@ -265,6 +267,7 @@ export class LedgerWorld {
         });
       });
     });
+    return [...certificates, ...statements];
   }
 
   /** The statements that the seats of a hidden lane would send, in the order that a leader chooses. */

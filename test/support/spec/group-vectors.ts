@@ -27,6 +27,7 @@ export function groupOf(name: string, program: Uint8Array, cases: readonly Order
   const separator = '/';
   const terms: TransactionTerms = {
     allows: 'transactions',
+    rules: null,
     table: new Uint8Array(32).fill(7),
     root: viewOfLines(rows, separator).root,
     version: 1,
@@ -113,7 +114,7 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
 }
 
 /** Vectors have only what is encoded, and so no tags. */
-function storedFields({ terms: { allows: _, ...terms }, orders, ...group }: Group) {
+function storedFields({ terms: { allows: _, rules: _rules, ...terms }, orders, ...group }: Group) {
   return { ...group, terms, orders: orders.map(({ size: _size, ...order }) => order) };
 }
 

@@ -17,6 +17,8 @@ export const seriesLetters: Readonly<Record<string, string>> = {
   consensus: 'C',
   aggregation: 'A',
   hidden: 'H',
+  certificates: 'CT',
+  voting: 'VT',
   ledger: 'L',
   epochs: 'G',
   machine: 'U',

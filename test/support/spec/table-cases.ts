@@ -420,6 +420,7 @@ export const sixTypes: readonly WireType[] = [
       terms: {
         ...terms,
         allows: 'transactions' as const,
+        rules: null,
         owners: control(d).owners,
         createdMs: count(d),
       },

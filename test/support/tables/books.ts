@@ -60,6 +60,7 @@ export async function builtLedger(name: 'ledger' | 'ledger2'): Promise<Ledger> {
     };
     const terms: GroupTerms = {
       allows: 'transactions',
+      rules: null,
       table: new Uint8Array(32),
       root: view.root,
       version: 1,

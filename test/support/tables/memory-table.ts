@@ -54,6 +54,7 @@ export async function memoryTable(
       };
       const terms: GroupTerms = {
         allows: 'transactions',
+        rules: null,
         table: address,
         root: table.root,
         version: 1,

@@ -58,7 +58,9 @@ function answersOf(job: EndedJob, parameters: NetworkParameters) {
     .flatMap(({ state, verdicts }) =>
       verdicts(parameters).map((verdict, at) => ({ seat: state.slots[at]!.seat, verdict })),
     )
-    .filter(({ verdict }) => !['silent', 'abstaining', 'unopened'].includes(verdict));
+    .filter(
+      ({ verdict }) => !['silent', 'passed-over', 'abstaining', 'unopened'].includes(verdict),
+    );
 }
 
 export function createDissentCounter(rules: LedgerRules, limits = defaultLimits): DissentCounter {

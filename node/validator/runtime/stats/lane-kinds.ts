@@ -8,6 +8,7 @@ import {
 } from '../../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import type { StateCursor } from '../../../../protocol/ledger/state.ts';
+import { certifiedObserver } from './certified-outcome.ts';
 import { laneObserver } from './duty-outcome.ts';
 import type { LaneOfJob } from './duty-row.ts';
 import { legacyLaneObserver } from './legacy/duty-outcome.ts';
@@ -15,6 +16,7 @@ import type { LaneObserver, ObservedLane } from './observed-lane.ts';
 
 const observers: Record<LaneKind, LaneObserver> = {
   hidden: laneObserver,
+  certified: certifiedObserver,
   legacy: legacyLaneObserver,
 };
 

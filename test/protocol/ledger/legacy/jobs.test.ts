@@ -289,7 +289,7 @@ function blockOf({ tip: { header, hash: parentHash } }: LedgerWorld): BlockConte
     runningMs: timeMs + 1,
     proposer,
     beacon,
-    parent,
+    parent: { ...parent, beacon },
   };
 }
 
