@@ -26,6 +26,7 @@ const statusTexts: Readonly<Record<DrawnStatus, string>> = {
   unproven: 'gave no proof of computing it',
   unopened: 'did not show its work',
   silent: 'silent',
+  'passed-over': 'passed over',
   abstaining: 'declined',
 };
 
