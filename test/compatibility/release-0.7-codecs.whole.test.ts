@@ -7,15 +7,17 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { type Codec, codec } from '../../protocol/codec/codec.ts';
-import { writePlain } from '../../protocol/codec/plain.ts';
+import { readPlain, writePlain } from '../../protocol/codec/plain.ts';
 import { extended, type Shape, uint } from '../../protocol/codec/schema.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { extractCommit, hasCommit } from '../support/released/commit-sources.ts';
 import { Draw } from '../support/spec/wire-cases.ts';
-import { mutatedWire, wireOfShape } from '../support/spec/wire-of-form.ts';
+import { mutatedWire, usesAddedLayout, wireOfShape } from '../support/spec/wire-of-form.ts';
 
 const commit = '63ef2038';
+/** The last field of each layout that later rules have added. */
+const addedLayouts = ['lifeMs', 'rules'];
 const caseCount = 600;
 const load = createRequire(import.meta.url);
 
@@ -80,6 +82,7 @@ function compare<Released, Now>(name: string, released: Codec<Released>, now: Co
     const valid = writePlain(wire);
     const flipped = valid.with(d.below(valid.length), d.below(256));
     for (const bytes of [valid, flipped, writePlain(mutatedWire(d, wire))]) {
+      if (usesAddedLayout(readPlain(bytes), released.shape, now.shape, addedLayouts)) continue;
       const expected = answerOf(released, bytes);
       expect(answerOf(now, bytes), hex(bytes)).toMatchObject(expected);
       counts['code' in expected ? 'rejected' : 'accepted']++;

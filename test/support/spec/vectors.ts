@@ -65,6 +65,7 @@ import { timeVectors } from './time-vectors.ts';
 import { trieVectors } from './trie-vectors.ts';
 import { type Json, plain, type Vectors, vectors } from './vector-cases.ts';
 import { fourTypes, wireTypes } from './wire-cases.ts';
+import { withoutTags } from './wire-of-form.ts';
 
 const some = (name: string): Digest => hash('dev', 'vector', name);
 
@@ -80,7 +81,7 @@ function typeVectors(): Readonly<Record<string, Json>> {
   const samples = published.map(({ name, codec, value }) => {
     const kinds = new Map<string, Json>();
     for (let index = 0; index < 64 && kinds.size < 4; index++) {
-      const json = JSON.stringify(plain(kindly(value(index))), hexPaths);
+      const json = JSON.stringify(plain(kindly(withoutTags(value(index), codec.shape))), hexPaths);
       const key = [...json.matchAll(/"kind":"[^"]*"|null/g)].join();
       const bytes = plain(codec.encode(value(index)));
       if (!kinds.has(key)) kinds.set(key, { value: JSON.parse(json) as Json, bytes });

@@ -49,3 +49,57 @@ export function mutatedWire(d: Draw, wire: Wire): Wire {
   if (change === 'add' || wire.length === 0) return [...wire, ...d.many(count, other, count)];
   return wire.with(d.flag() ? Math.max(0, wire.length - count) : d.below(wire.length), other());
 }
+
+/** A value without the tags that its layouts imply, which is what another implementation decodes. */
+export function withoutTags(value: unknown, shape: Shape<unknown>): unknown {
+  const { form } = shape;
+  if (value === null || form === undefined) return value;
+  switch (form.kind) {
+    case 'nullable':
+      return withoutTags(value, form.shape);
+    case 'list':
+      return (value as unknown[]).map((entry) => withoutTags(entry, form.shape));
+    case 'union': {
+      const { kind } = value as { kind: string };
+      return { kind, ...(withoutTags(value, form.variants[kind]!) as object) };
+    }
+    case 'struct': {
+      const { length } = shape.write(value) as Wire[];
+      const layout = form.layouts.find((one) => Object.keys(one).length === length)!;
+      const stored = Object.entries(value as object).filter(([name]) => name in layout);
+      return Object.fromEntries(
+        stored.map(([name, field]) => [name, withoutTags(field, layout[name]!)]),
+      );
+    }
+    default:
+      return value;
+  }
+}
+
+/** Whether some struct in a wire value has the length of a layout that only `later` has, and that is named. */
+export function usesAddedLayout(
+  wire: Wire | undefined,
+  { form: before }: Shape<unknown>,
+  { form: later }: Shape<unknown>,
+  lastFields: readonly string[],
+): boolean {
+  if (!Array.isArray(wire)) return false;
+  const uses = (part: Wire, a?: Shape<unknown>, b?: Shape<unknown>): boolean =>
+    a !== undefined && b !== undefined && usesAddedLayout(part, a, b, lastFields);
+  if (before?.kind === 'nullable' && later?.kind === 'nullable')
+    return uses(wire, before.shape, later.shape);
+  if (before?.kind === 'list' && later?.kind === 'list')
+    return wire.some((entry) => uses(entry, before.shape, later.shape));
+  if (before?.kind === 'union' && later?.kind === 'union')
+    return uses(
+      wire[1],
+      Object.values(before.variants)[wire[0]],
+      Object.values(later.variants)[wire[0]],
+    );
+  if (before?.kind !== 'struct' || later?.kind !== 'struct') return false;
+  const [old, now] = [before, later].map(({ layouts }) =>
+    layouts.find((one) => Object.keys(one).length === wire.length),
+  );
+  if (old === undefined) return lastFields.includes(Object.keys(now ?? {}).at(-1) ?? '');
+  return Object.keys(old).some((name, at) => uses(wire[at], old[name], now?.[name]));
+}
