@@ -499,7 +499,7 @@ export class LedgerWorld {
             value: null,
           },
       ),
-      program: this.jobs.get(hex(id))!.program.program,
+      program: this.jobs.get(hex(id))?.program.program ?? new Uint8Array(0),
     };
   }
 }

@@ -336,7 +336,8 @@ export class TableWorld extends LedgerWorld {
     this.#results.set(name, honest);
     const value = lie === 'value' ? lies[task.kind] : this.forge(task, honest.value);
     this.host.put(value);
-    return { ...taskOutcome(value, honest.fuel), saltKey: drawId, value };
+    const fuel = lie === 'fuel' ? honest.fuel ^ 1n : honest.fuel;
+    return { ...taskOutcome(value, fuel), saltKey: drawId, value };
   }
 
   /** In format 2, the host gets each new version only from its patch. */
