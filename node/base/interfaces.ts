@@ -59,6 +59,8 @@ export type NetworkHandlers = {
   readonly received?: (bytes: Uint8Array, from: string) => Verdict;
   /** The peers that have proved a seat, each with the seat's key. Does not wait for any peer. */
   readonly seatPeers?: () => Promise<ReadonlyMap<string, string>>;
+  /** Called at once when a peer has connected or its last connection has closed, and possibly at other times. */
+  readonly reviewPeers?: () => void;
 };
 
 /** The measurements of the connection to one peer. */

@@ -11,15 +11,20 @@ export function memoryNetworks(count: number): Network[] {
 
 function member(self: string, started: Map<string, NetworkHandlers>): Network {
   let stopping = new AbortController();
+  const tellMembers = (): void => {
+    for (const { reviewPeers } of started.values()) reviewPeers?.();
+  };
   return {
     self,
     start: async (handlers) => {
       stopping = new AbortController();
       started.set(self, handlers);
+      tellMembers();
     },
     stop: async () => {
       started.delete(self);
       stopping.abort();
+      tellMembers();
     },
     peers: () => (started.has(self) ? [...started.keys()].filter((peer) => peer !== self) : []),
     publish: (topic, bytes) => {

@@ -373,7 +373,10 @@ async function startOn(
   // Before the start, because the first peer may connect during it.
   const endAnswers = await registerAnswers(host, names, handlers.answer, budgets);
   let searches: Searches | null = null;
-  const endPeers = followPeers(host, setup, () => searches?.soon());
+  const endPeers = followPeers(host, setup, (isAdded) => {
+    if (isAdded) searches?.soon();
+    handlers.reviewPeers?.();
+  });
   try {
     await host.start();
   } catch (cause) {
@@ -390,6 +393,8 @@ async function startOn(
     asker.sweep();
     forgetPeers();
     void (handlers.seatPeers?.() ?? Promise.resolve(new Map())).then(budgets.review);
+    // A connected peer can prove its seat late, or get one with a new epoch.
+    handlers.reviewPeers?.();
     for (const connection of host.getConnections()) {
       const role = setup.closed?.gate.roleOf(
         connection.remotePeer.toString(),
@@ -421,9 +426,9 @@ async function startOn(
 
 /**
  * Maintains the set of connected peers of our network. Returns a function that stops it.
- * @param onPeerAdded - Called when a peer was added.
+ * @param onChange - Called when a peer was added or removed.
  */
-function followPeers(host: Host, setup: Setup, onPeerAdded: () => void): () => void {
+function followPeers(host: Host, setup: Setup, onChange: (isAdded: boolean) => void): () => void {
   const { names, redial, here, log, strangers } = setup;
   const leaving = new Set<NodeJS.Timeout>();
   const refuse = (peer: string, address: string, reason: string): void => {
@@ -452,11 +457,14 @@ function followPeers(host: Host, setup: Setup, onPeerAdded: () => void): () => v
     strangers.remove(peer);
     if (setup.discover) redial.remember(peer, ownAddresses(detail));
     log({ kind: 'connected', peer });
-    onPeerAdded();
+    onChange(true);
   };
   const gone = ({ detail }: CustomEvent<PeerId>): void => {
     const peer = detail.toString();
-    if (here.delete(peer)) log({ kind: 'disconnected', peer });
+    if (here.delete(peer)) {
+      log({ kind: 'disconnected', peer });
+      onChange(false);
+    }
     redial.lost(peer);
   };
   host.addEventListener('peer:identify', identified);

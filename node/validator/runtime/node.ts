@@ -50,6 +50,7 @@ import { awakeMs } from '../../base/awake.ts';
 import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.ts';
 import { answerBlob } from '../network/fetch/blob-fetch.ts';
 import { judging } from '../network/gossip/gossip-judge.ts';
+import { seatConnections } from '../network/peers/seat-connections.ts';
 import { isReportRequest } from '../network/vote-reports.ts';
 import { prune, pruneStep } from '../storage/blobs/retention.ts';
 import {
@@ -189,6 +190,10 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   });
   const listener = gossipListener(parts, driver, judge, track);
   const router = seatRouter(network, () => driver.state().rules, listener);
+  const reviewConnections = seatConnections(
+    (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs),
+    (key, isOpen) => driver.take({ kind: 'connection', key, isOpen }),
+  );
   parts.tables.start(driver, (key) => finalStateProof(parts, driver, key));
   const served = servedBlobs(parts);
   const haltWatch = watchHalt({
@@ -226,6 +231,7 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
         return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
       },
       seatPeers: () => seatPeers(parts, driver),
+      reviewPeers: () => track(reviewConnections()),
     });
     // Fail the start if the first writes cannot be persisted, and report that error first.
     resumeSubmissions(parts, driver, submissions);
