@@ -25,7 +25,7 @@ type ResultOf<Kind> = Extract<CertifiedResult, { kind: Kind }>;
 type ClaimAnswer = Extract<VoteAnswer, { kind: 'claim' }>;
 
 /** A seat that a certificate names, and what it is said to have signed. */
-type Signer = {
+type NamedSeat = {
   readonly seat: number;
   readonly signature: Uint8Array;
   readonly answer: VoteAnswer;
@@ -64,7 +64,7 @@ function signersOf(
   rules: CertifiedRules,
   draw: CertifiedDraw,
   result: CertifiedResult,
-): readonly Signer[] {
+): readonly NamedSeat[] {
   if (result.kind === 'abstain')
     return result.voters.map(({ seat, signature, class: reason }) => ({
       seat,
@@ -74,10 +74,10 @@ function signersOf(
     }));
   const rightAnswer = (seat: number): ClaimAnswer => answerFor(rules, draw, seat, result.claim);
   const voters = result.voters.map(
-    (voter): Signer => ({ ...voter, answer: rightAnswer(voter.seat), verdict: 'agreed' }),
+    (voter): NamedSeat => ({ ...voter, answer: rightAnswer(voter.seat), verdict: 'agreed' }),
   );
   const dissenters = result.dissents.map(
-    ({ seat, signature, name, proof }): Signer => ({
+    ({ seat, signature, name, proof }): NamedSeat => ({
       seat,
       signature,
       answer: { kind: 'claim', name, proof },
@@ -157,7 +157,7 @@ export function certificateFault(
     dissenters.every(({ verdict }) => verdict !== 'agreed') &&
     new Set(signers.map(({ seat }) => seat)).size === signers.length;
   if (!areDissents) return 'LANE_CERTIFICATE';
-  const isSigned = ({ seat, answer, signature }: Signer): boolean =>
+  const isSigned = ({ seat, answer, signature }: NamedSeat): boolean =>
     rules.isSigned(laneVote(rules, draw, seat, answer), signature);
   return signers.every(isSigned) ? null : 'STATEMENT_SIGNATURE';
 }

@@ -1,4 +1,5 @@
-/** Scripted seats in the certificate lanes of a bare ledger. Every seat that has a role runs every lane. */
+/** Scripted seats in the certificate lanes of a bare ledger. Every seat that is not silent runs every lane. */
+import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type {
   CertifiedResult,
   LaneCertificate,
@@ -14,6 +15,7 @@ import {
 } from '../../../protocol/lane/certified/assemble.ts';
 import { answerFor, laneVote } from '../../../protocol/lane/certified/certificate.ts';
 import type { CertifiedDraw, CertifiedRules } from '../../../protocol/lane/certified/lane.ts';
+import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import type { Seat } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
@@ -25,19 +27,36 @@ import {
 import { certifiedEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { inlineValueBytesMax } from '../../../protocol/params.ts';
-import type { LedgerWorld } from './world.ts';
 
-type Lie = Parameters<LedgerWorld['claimOf']>[5];
+type Lie = 'value' | 'fuel' | null;
+
+/** What the seats need from a `LedgerWorld`. */
+type Chain = {
+  readonly tip: ChainState;
+  readonly chains: readonly ChainState[];
+  readonly rules: LedgerRules;
+  readonly roles: ReadonlyMap<number, string>;
+  nextRules(): LedgerRules;
+  holder(seat: Seat): SeatKeys;
+  claimOf(
+    job: Uint8Array,
+    record: JobRecord,
+    lane: number,
+    slot: { seat: number; wave: number },
+    drawId: Uint8Array,
+    lie: Lie,
+  ): ComputedResult;
+};
 
 /** A lane that the next block could close, and what its seats can sign about it. */
 export class ScriptedLane {
-  readonly world: LedgerWorld;
+  readonly world: Chain;
   readonly record: JobRecord;
   readonly rules: CertifiedRules;
   readonly draw: CertifiedDraw;
   readonly seats: readonly Seat[];
 
-  constructor(world: LedgerWorld, job: Uint8Array, record: JobRecord, lane: number) {
+  constructor(world: Chain, job: Uint8Array, record: JobRecord, lane: number) {
     const rules = world.nextRules();
     this.world = world;
     this.record = record;
@@ -147,7 +166,7 @@ export class ScriptedLane {
 }
 
 /** The certificate lanes that the next block could close. */
-export function scriptedLanes(world: LedgerWorld): readonly ScriptedLane[] {
+export function scriptedLanes(world: Chain): readonly ScriptedLane[] {
   const { tip } = world;
   const cursor = new StateCursor(tip.map);
   const early = earlyDraws(cursor, { ...tip.header, hash: tip.hash }, world.nextRules());
