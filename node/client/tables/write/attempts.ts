@@ -142,10 +142,12 @@ function afterOrder(attempt: WriteAttempt, outcome: OrderEnded): WriteAttempt | 
 
 function afterOrderWithId(
   attempt: WriteAttempt,
-  { code, isRepeated }: OrderEnded,
+  { code, workCost, isRepeated }: OrderEnded,
 ): WriteAttempt | null {
   if (isOutcomeOfId(code) || attempt.number + 1 >= idAttemptCountMax) return null;
-  if (!isRepeated) return resend(attempt, code);
+  // From rules 7, an order that expires has paid for its fuel.
+  const budget = attempt.budget && attempt.budget - workCost;
+  if (!isRepeated) return resend({ ...attempt, budget }, code);
   return advance({ ...attempt, repeatedCount: attempt.repeatedCount + 1 });
 }
 

@@ -70,9 +70,10 @@ function brokenLaw(last: WriteAttempt, outcome: AttemptOutcome, next: WriteAttem
   // Beside its resends, a batch can grow twice.
   if (next.number - next.repeatedCount > resendCountMax + (last.hasId ? 0 : 2))
     return 'never stops';
-  if (last.hasId) return null;
-  if (isNew && last.isProgramPinned && code === replaced) return 'ignores a pinned program';
-  return next.budget === (last.budget && last.budget - BigInt(hasEnded)) ? null : 'overspends';
+  if (!last.hasId && isNew && last.isProgramPinned && code === replaced)
+    return 'ignores a pinned program';
+  const hasPaid = hasEnded && !(last.hasId && outcome.isRepeated);
+  return next.budget === (last.budget && last.budget - BigInt(hasPaid)) ? null : 'overspends';
 }
 
 /** The decision is pure, so sequences that reach the same state continue as one. */
