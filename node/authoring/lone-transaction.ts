@@ -6,6 +6,7 @@ import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import { largeOrderLimits } from '../../protocol/table/limits.ts';
 import { bytesOfLines } from '../../protocol/table/row.ts';
 import { type MessageOutcome, parseOutcome } from '../../protocol/table/transact/outcomes.ts';
+import { callRulesOf, defaultRules } from '../../protocol/versions.ts';
 import type { MessageNote } from '../base/interfaces.ts';
 import { driveTable, type MemoryTableHost, unpricedGroup } from '../program/local-table.ts';
 import { type TestBatch, zeroAddress } from './table-test-file.ts';
@@ -30,7 +31,7 @@ export async function runLoneTransaction(
   const program = emptyTableList.cid;
   const log = unpricedGroup(
     { table: zeroAddress, root, version: 0, timeMs, writer, program, fuel },
-    { owners, createdMs, room: largeOrderLimits.rowBytes * 2 },
+    { owners, createdMs, rules: callRulesOf(defaultRules), room: largeOrderLimits.rowBytes * 2 },
     [{ lines: bytesOfLines([text]), fuelMax: largeOrderLimits.fuel }],
   );
   let ran: LoneEnd['ran'];

@@ -14,6 +14,7 @@ import { randomBytes } from 'node:crypto';
 import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versions.ts';
 import { defaultHost, defaultSeatCount } from '../base/defaults.ts';
 import { checkNodeVersion } from '../base/node-version.ts';
+import { warnIfUnreleased } from '../base/unreleased-rules.ts';
 import type { Client } from '../client/http/http.ts';
 import { folderFiles } from '../program/files.ts';
 import type { FiledExecutor } from '../sandbox/executor/thread.ts';
@@ -57,7 +58,7 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 to 6 (default: 6). */
+  /** Version of the network's rules, 1 to 7 (default: 6). Rules 7 are not released and may still change. */
   readonly rules?: number;
   /** Web origins whose pages may read. With any, the API listens on loopback, at `node.url`. */
   readonly origins?: readonly string[];
@@ -69,6 +70,7 @@ export async function startNetwork({
     throw new RangeError(`rules: expected 1 to ${latestRules()}, not ${rules}`);
   const listed = originsSchema.safeParse(origins);
   if (!listed.success) throw new RangeError(`origins: ${listed.error.issues[0]!.message}`);
+  warnIfUnreleased(rules, (text) => process.emitWarning(text));
   const nonce = randomBytes(32);
   const network = await startEmbedded({
     seats,

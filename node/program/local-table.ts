@@ -1,7 +1,7 @@
 /** Runs table operations on this computer, with blobs in memory and the program in a sandbox. */
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
-import type { GroupLog } from '../../protocol/table/encoding/orders.ts';
+import type { GroupLog, TransactionTerms } from '../../protocol/table/encoding/orders.ts';
 import type {
   TableReply,
   TableRequest,
@@ -146,7 +146,7 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
 type GroupOrder = GroupLog['orders'][number];
 export type UnpricedStart = Pick<GroupLog['terms'], 'table' | 'version' | 'root' | 'timeMs'> &
   Pick<GroupOrder, 'writer' | 'program' | 'fuel'>;
-type UnpricedTable = { owners: readonly Uint8Array[]; createdMs: number; room: number };
+type UnpricedTable = Pick<TransactionTerms, 'owners' | 'createdMs' | 'rules' | 'room'>;
 
 /** A group of large orders of transactions from one writer, on a network without prices. */
 export function unpricedGroup(
@@ -154,7 +154,7 @@ export function unpricedGroup(
   settings: UnpricedTable,
   orders: readonly { readonly lines: Uint8Array; readonly fuelMax: bigint }[],
 ): GroupLog {
-  const start = { table, version, root, timeMs, patch: null, rules: null };
+  const start = { table, version, root, timeMs, patch: null };
   return {
     terms: { ...start, ...settings, rate: 0n, price: 0n, allows: 'transactions', format: 2 },
     orders: orders.map((order) => ({

@@ -11,6 +11,7 @@ import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
+import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import { ApiError } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
 import { type Gateway, remoteGateway } from '../../client/jobs/gateway.ts';
@@ -52,6 +53,7 @@ export async function startNetwork(
   const { output, onExit } = context;
   const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
   const { seats, faulty, fault, seatsCheckLaws, rules = defaultRules, stores = [] } = options;
+  warnIfUnreleased(rules, output.warn);
   const common = {
     nonce,
     readable: [],

@@ -7,11 +7,17 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import {
+  defaultRules,
+  featuresOf,
+  latestReleasedRules,
+  latestRules,
+} from '../../../protocol/versions.ts';
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
 import { limitHeapGrowth } from '../../base/heap.ts';
 import { shellWord } from '../../base/text.ts';
+import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import type { DevLayout } from '../../validator/operator/dev-network.ts';
 import { scratchFolder } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -63,7 +69,7 @@ export const dev = defineCommand({
     upgrade: {
       kind: 'flag',
       describe:
-        'Upgrade the network in --data-dir to the latest protocol version at its next epoch.',
+        'Upgrade the network in --data-dir to the latest released protocol version at its next epoch.',
     },
     epoch: {
       kind: 'text',
@@ -140,10 +146,11 @@ export const dev = defineCommand({
         `the network in ${root} began with rules of version ${version}`,
         'Omit --rules to continue it, and add --upgrade for later rules; or choose another folder with --data-dir.',
       );
+    warnIfUnreleased(version, output.warn);
     if (values.upgrade) {
       await upgradeDevNetwork(layout);
       output.note(
-        `the network gets rules ${latestRules()} with its next epoch, unless it has them already: see \`anwansi node rules\``,
+        `the network gets rules ${latestReleasedRules()} with its next epoch, unless it has them already: see \`anwansi node rules\``,
       );
     }
     output.note(

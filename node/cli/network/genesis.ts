@@ -16,6 +16,7 @@ import { defaultRules, featuresOf, latestRules } from '../../../protocol/version
 import { daysText, spaceText } from '../../api-schema/table-space-text.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
 import { spanText } from '../../base/text.ts';
+import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { withClosedMark } from '../../validator/operator/closed-mark.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -208,6 +209,7 @@ export const genesisNew = defineCommand({
       );
     if (values.contracts === 'fees')
       for (const note of await supplyNotes(genesis)) output.note(note);
+    warnIfUnreleased(rules, output.warn);
     if (hasTables) output.note(tableSpaceNote(genesis));
     const safe = safeBond(genesis.accounts, seats.length);
     if ('epochMs' in epochs && !admits && isFunded && genesis.leastBond! < safe)

@@ -6,6 +6,7 @@ import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { poll } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { operatorPaths } from '../../base/paths.ts';
+import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { genesisOf } from '../../validator/operator/genesis.ts';
 import { readKey } from '../../validator/operator/keys.ts';
@@ -52,6 +53,7 @@ export const nodeRules = defineCommand({
       return undefined;
     }
     const owner = await keepReady(directory, requested);
+    if (requested !== null) warnIfUnreleased(requested, output.warn);
     const seen = await takenUp(client, owner, requested, signal);
     if (seen === null)
       output.note(

@@ -22,7 +22,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../../protocol/receipt/trust/trust.ts';
-import { defaultRules, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, latestReleasedRules } from '../../../protocol/versions.ts';
 import { abortable } from '../../base/async.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../../base/files.ts';
@@ -347,11 +347,11 @@ function checkedOrigins(given: readonly string[]): readonly string[] {
 }
 
 /**
- * Marks all seats as ready for the latest rules, unless the network started with them.
+ * Marks all seats as ready for the latest released rules, unless the network started with them.
  * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
-  const latest = latestRules();
+  const latest = latestReleasedRules();
   if (genesis.version >= latest) return;
   checkUpgrade(genesis, latest);
   for (const { paths } of seats) await writeReady(paths, latest);

@@ -16,17 +16,17 @@ import { until } from '../../support/until.ts';
 
 const { place, directory, bytesOf, command, startDev } = releasedPlace();
 
-test('dev --upgrade switches the rules, and node rules handles a stopped node and bad arguments', async () => {
+test('dev --upgrade switches to the latest released rules, and node rules handles a stopped node and bad arguments', async () => {
   const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
   const client = createClient({ url: first.api });
   await until('the rules change', async () => (await client.status()).rules === 6);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
     version: 6,
-    latest: 6,
+    latest: 7,
     ready: [],
   });
   expect((await runWords(commands, words(`node rules --api ${first.api}`))).out).toContain(
-    'the node supports 1 to 6\n',
+    'the node supports 1 to 7\n',
   );
   expect((await first.stop()).exitCode).toBe(0);
 
@@ -50,9 +50,11 @@ test('dev --upgrade switches the rules, and node rules handles a stopped node an
         directory,
       })
     ).err;
-  expect(await printed(7)).toContain('can change to rules 4 or 5 or 6, not to 7');
+  expect(await printed(8)).toContain('can change to rules 4 or 5 or 6 or 7, not to 8');
+  expect(await printed(7)).toContain('rules 7 are not released and may still change');
+  expect(await printed(6)).not.toContain('not released');
   expect(await rules('--ready 4')).toEqual({ own: 4 });
-  for (const version of [2, 3, 7])
+  for (const version of [2, 3, 8])
     expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');
   expect(await rules('--ready four')).toBe('USAGE');
   expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
@@ -68,16 +70,16 @@ test('unknown rules are refused in commands, in the library and in a genesis fil
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
   };
   const genesis = genesisCodec.decode(bytesOf('net-3', 'genesis.cbor'));
-  writeFileSync(join(directory, 'seven.cbor'), genesisCodec.encode({ ...genesis, version: 7 }));
+  writeFileSync(join(directory, 'eight.cbor'), genesisCodec.encode({ ...genesis, version: 8 }));
   const refusals = {
-    'dev --rules 7': 'USAGE',
-    'run primes --rules 7': 'USAGE',
-    'genesis new --rules 7': 'USAGE',
-    'node start --observer --data-dir seven --genesis seven.cbor': 'GENESIS_VERSION',
+    'dev --rules 8': 'USAGE',
+    'run primes --rules 8': 'USAGE',
+    'genesis new --rules 8': 'USAGE',
+    'node start --observer --data-dir eight --genesis eight.cbor': 'GENESIS_VERSION',
   };
   for (const [line, code] of Object.entries(refusals))
     expect(await real(line), line).toEqual([2, code]);
-  await expect(async () => startNetwork({ rules: 7 })).rejects.toThrow(
-    'rules: expected 1 to 6, not 7',
+  await expect(async () => startNetwork({ rules: 8 })).rejects.toThrow(
+    'rules: expected 1 to 7, not 8',
   );
 });

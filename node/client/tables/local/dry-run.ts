@@ -172,7 +172,7 @@ async function tryTransactions(
   };
   const { end, writtenRows, noted } = await runGroupLocally(
     session,
-    groupOfBatches(head, start, pieces),
+    await groupOfBatches(session, head, start, pieces),
   );
   if ('failure' in end) throw wouldFail(end.failure, batch);
   for (const [place, { failure }] of end.results.entries())

@@ -7,6 +7,7 @@ import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { runGroup } from '../../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
 import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
+import { callRulesOf } from '../../../../protocol/versions.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
 import { type UnpricedStart, unpricedGroup } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
@@ -23,11 +24,12 @@ export type LocalGroup = LocalTableRun<GroupResult | { readonly failure: TableFa
 };
 
 /** A group with one order of transactions for each batch. It has no prices, and all the room. */
-export function groupOfBatches(
+export async function groupOfBatches(
+  { node, genesis, signal }: TableSession,
   head: TableHead,
   start: UnpricedStart,
   batches: readonly Pick<TableBatch, 'bytes' | 'count'>[],
-): GroupLog {
+): Promise<GroupLog> {
   assert(head.format === 2, 'only a table of format 2 runs transactions');
   const { createdMs } = head;
   const { owners } = controlOf(head);
@@ -35,7 +37,8 @@ export function groupOfBatches(
     lines: bytes,
     fuelMax: fuelForTransactions(count, start.fuel),
   }));
-  return unpricedGroup(start, { owners, createdMs, room: trieBytesMax }, orders);
+  const rules = callRulesOf((await node.status({ signal })).rules ?? genesis.version);
+  return unpricedGroup(start, { owners, createdMs, rules, room: trieBytesMax }, orders);
 }
 
 /** What a local run of a program needs from a session. */

@@ -103,7 +103,7 @@ async function findSources(
   const batches = wanted.map(({ at }) => ({ bytes: bytesOfLines([lines[at]!]), count: 1 }));
   const alone = await runGroupLocally(
     session,
-    groupOfBatches(head, { ...record, table, program }, batches),
+    await groupOfBatches(session, head, { ...record, table, program }, batches),
   );
   for (const [place, one] of wanted.entries()) take(alone, place, 0, one);
 

@@ -335,10 +335,10 @@ test('a genesis with any byte changed is rejected or has a different network id'
   }
   writeFileSync(file, new Uint8Array(2 ** 21));
   await expect(readGenesis(file)).rejects.toMatchObject({ code: 'GENESIS_MALFORMED' });
-  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 7 }));
+  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 8 }));
   await expect(readGenesis(file)).rejects.toMatchObject({
     code: 'GENESIS_VERSION',
-    message: expect.stringMatching(/protocol version 7; .* version 6$/),
+    message: expect.stringMatching(/protocol version 8; .* version 7$/),
   });
   const twice = { ...genesis, seats: [...genesis.seats.slice(0, 3), genesis.seats[0]!] };
   writeFileSync(file, genesisCodec.encode(twice));
