@@ -113,7 +113,8 @@ describe.skipIf(!hasCommit(commit))('the codecs of release 0.7', () => {
 });
 
 test('the comparison finds a layout that was added or lost, and a limit that has changed', () => {
-  const [first, second] = [{ first: uint(9) }, { second: uint(1) }];
+  const first = { first: uint(9) };
+  const second = { second: uint(1) };
   const released = codec('twin', 64, extended(first, second));
   for (const shape of [
     extended(first, { ...second, third: uint(9) }),

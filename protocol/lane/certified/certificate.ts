@@ -162,7 +162,7 @@ export function certificateFault(
   return signers.every(isSigned) ? null : 'STATEMENT_SIGNATURE';
 }
 
-/** The block that has a certificate. `proposer` is null if that block's proposer is no seat of the lane. */
+/** The block that has a certificate. `proposer` is null if that block's proposer is not a seat of the lane. */
 export type CertifyingBlock = { readonly height: number; readonly proposer: number | null };
 
 /**

@@ -272,7 +272,8 @@ describe('a certificate', () => {
       const [lane] = scriptedLanes(world);
       return { lane: lane!, result: lane!.votedBy(lane!.rules.order.slice(0, 2)) };
     };
-    const [lost, won] = [twinWith('a'), twinWith('b')];
+    const lost = twinWith('a');
+    const won = twinWith('b');
     expect([lost.lane.rules.job, lost.lane.rules.order]).toEqual([
       won.lane.rules.job,
       won.lane.rules.order,
@@ -464,7 +465,8 @@ describe('a group that nobody finishes', () => {
     const burnt = () => cursor().tokens(builtInAddress('null'));
     const order = world.order(table, [['a', 1]], { ...slow, budget });
     world.step([1, order]);
-    const [before, fromMs] = [burnt(), world.tip.header.timeMs];
+    const before = burnt();
+    const fromMs = world.tip.header.timeMs;
     world.settle(table);
     const { record, cost } = world.outcome(1, order)!;
     expect(record.outcome).toMatchObject({
@@ -513,7 +515,8 @@ describe('a group that nobody finishes', () => {
   ])('is split for free under rules %i; canceling a half gives %s', (version, refusal, pays) => {
     begin(4, {}, { version });
     silence();
-    const [first, second] = [world.order(table, [deposit()]), world.order(table, [deposit()])];
+    const first = world.order(table, [deposit()]);
+    const second = world.order(table, [deposit()]);
     world.step([1, first], [1, second]);
     world.stepMs = 4_000;
     for (
