@@ -24,7 +24,10 @@ export function variant<T extends object, const Own extends Tags>(
   };
 }
 
-/** One of several variants, the shortest first. A value is written as the first variant whose tags it has. */
+/**
+ * A struct that has one variant for each version. List the variant with the fewest fields first. Reading
+ * chooses a variant by the number of fields, and writing chooses the first one whose tags match the value.
+ */
 export function layouts<const All extends readonly Variant<object>[]>(
   ...variants: All
 ): Shape<ShapeOf<All[number]>> {

@@ -2,11 +2,11 @@
 import { isFree } from '../account/transaction.ts';
 import { code } from '../assert.ts';
 import { hex } from '../bytes.ts';
-import { blockTransactionCountMax } from '../params.ts';
 import type { BlockItem, ItemOf } from './block.ts';
 import type { LedgerRules } from './chain.ts';
 import { planOf } from './jobs/draw.ts';
-import type { BlockLoad, StateCursor } from './state.ts';
+import { lackOfLegacyRoom } from './legacy/unlimited.ts';
+import { type BlockLoad, hasWeights, type StateCursor } from './state.ts';
 import {
   itemsWeightMax,
   jobWeight,
@@ -51,11 +51,8 @@ function hasRoom(load: BlockLoad, { kind }: BlockItem, weight: number): boolean 
 
 /** Why a block has no room for a transaction, or null. A leader checks this before encoding it. */
 export function lackOfBlockRoom(cursor: StateCursor, item: ItemOf<'transaction'>): string | null {
-  const { load, transactions } = cursor;
-  if (load === null)
-    return transactions < blockTransactionCountMax
-      ? null
-      : code('Q5', 'BLOCK_TOO_MANY_TRANSACTIONS');
+  if (!hasWeights(cursor)) return lackOfLegacyRoom(cursor);
+  const { load } = cursor;
   const weight = Math.min(transactionWeight(item.signed.transaction), transactionsWeightMax);
   return hasRoom(load, item, weight) ? null : code('F22', 'BLOCK_FULL');
 }
@@ -70,8 +67,8 @@ export function withinWeight(
   rules: LedgerRules,
   order: () => string | null,
 ): string | null {
+  if (!hasWeights(cursor)) return order();
   const { load } = cursor;
-  if (load === null) return order();
   const weight = Math.min(weightOf(cursor, load, item, rules), transactionsWeightMax);
   if (!hasRoom(load, item, weight)) return code('F22', 'BLOCK_FULL');
   const refusal = order();

@@ -481,7 +481,7 @@ export class StateCursor {
       const nonce = new DataView(name.buffer, name.byteOffset + publicKeyBytes, 8).getBigUint64(0);
       const account = name.subarray(0, publicKeyBytes);
       this.#put(timeCodec, stateKeys.nonce(account, nonce), null);
-      if (this.load !== null && this.charge(account, nonce).get())
+      if (hasWeights(this) && this.charge(account, nonce).get())
         this.charge(account, nonce).set(null);
       this.#put(nonceNameCodec, key, null);
     }
@@ -496,4 +496,9 @@ export class StateCursor {
     }));
     return mapUpdate(this.#base, changes);
   }
+}
+
+/** During a block: whether its rules limit blocks by weight, as all rules from version 4 do. */
+export function hasWeights(cursor: StateCursor): cursor is StateCursor & { load: BlockLoad } {
+  return cursor.load !== null;
 }

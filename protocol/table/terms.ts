@@ -1,4 +1,4 @@
-/** The rules of a group that depend on which orders its terms allow. */
+/** The limits and deadlines of a group. They differ between groups of small and of large orders. */
 import { mark } from '../assert.ts';
 import { minBigInt, total } from '../big-integers.ts';
 import { slowItemMsMax } from '../params.ts';
@@ -19,9 +19,9 @@ export type GroupRules = {
   readonly readAllowance: (left: bigint) => bigint;
   /** The units of time that the deadlines of its job allow for these orders. */
   readonly timeUnits: (orders: readonly TableOrder[]) => number;
-  /** The time that they allow in all is capped at this. */
+  /** The cap on the total time that the job declares for the group, in milliseconds. */
   readonly slowItemMsMax: number;
-  /** Whether the orders could have this result. Its encoding is wide enough for any rules. */
+  /** Whether a result is valid under these rules. The codec also accepts the results of other rules. */
   readonly allowsResult: (result: GroupResult) => boolean;
 };
 

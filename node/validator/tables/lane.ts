@@ -36,7 +36,7 @@ import type { TrieKeeper } from './trie/keeper.ts';
 
 /** Maximum background writes per lane. */
 const writeCountMax = 8;
-/** Bytes of pages that a lane collects for one write. */
+/** Bytes of small blobs that a lane collects for one write. */
 const writeBytes = 2 * 1024 * 1024;
 /** Milliseconds to keep asking for a blob that no peer has. The table's queue is blocked meanwhile. */
 const timeoutMsMax = 5_000;
@@ -150,7 +150,7 @@ async function compute(
 /** Returns a function that answers a lane's requests to read. It rejects with an abstention. */
 function blobReader(
   supply: TableSupply,
-  readPages: PageReader,
+  readShelved: PageReader,
   task: TableLaneTask,
   limits: FetchTimeouts,
 ): (request: Extract<TableRequest, { kind: 'read' }>) => Promise<readonly Uint8Array[]> {
@@ -166,8 +166,8 @@ function blobReader(
       if (bytes === null || bytes.length > bytesMax) throw new Abstention('unavailable');
       found[at] = bytes;
     };
-    const pages = await readPages(wanted);
-    for (const [place, bytes] of pages.entries()) take(short[place]!, bytes);
+    const shelved = await readShelved(wanted);
+    for (const [place, bytes] of shelved.entries()) take(short[place]!, bytes);
     const reads = boundedWork(laneFetchCountMax, limits.signal);
     for (const [at, cid] of cids.entries())
       if (!isShelved(cid))
@@ -194,10 +194,10 @@ function blobWriter(
     });
   const unwritten: NamedPage[] = [];
   let unwrittenBytes = 0;
-  const writePages = async (): Promise<void> => {
-    const pages = unwritten.splice(0);
+  const writeCollected = async (): Promise<void> => {
+    const collected = unwritten.splice(0);
     unwrittenBytes = 0;
-    if (pages.length > 0) await writes.add(() => shelf.put(table, pages, why));
+    if (collected.length > 0) await writes.add(() => shelf.put(table, collected, why));
   };
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
     const cids: Uint8Array[] = [];
@@ -210,7 +210,7 @@ function blobWriter(
         unwrittenBytes += bytes.length;
         if (unwrittenBytes < writeBytes) continue;
         tuneHeapForStreaming();
-        await writePages();
+        await writeCollected();
       }
     }
     return cids;
@@ -223,7 +223,7 @@ function blobWriter(
   /** Keeps a blob for a day, even after its transition has ended. */
   const keep = async (cid: Uint8Array): Promise<void> =>
     shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
-  return { write, writeList, keep, written: () => writePages().finally(writes.finish) };
+  return { write, writeList, keep, written: () => writeCollected().finally(writes.finish) };
 }
 
 function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal: AbortSignal) {

@@ -26,12 +26,7 @@ import {
 } from '../../account/transaction.ts';
 import { code, mark } from '../../assert.ts';
 import type { OrderedAt } from '../../lane/order.ts';
-import {
-  blockTransactionCountMax,
-  jobLifeMsMax,
-  ledgerValueBytesMax,
-  secondNonceCountMax,
-} from '../../params.ts';
+import { jobLifeMsMax, ledgerValueBytesMax, secondNonceCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { admitSeat } from '../epochs/admission.ts';
 import { expelSeat, restrictSeats } from '../epochs/motions.ts';
@@ -42,6 +37,7 @@ import {
   leaveSeats,
   rekeySeat,
 } from '../epochs/seat-actions.ts';
+import { lackOfLegacyRoom } from '../legacy/unlimited.ts';
 import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
 import type { StateCursor } from '../state.ts';
@@ -132,6 +128,27 @@ const applyActions: TransactionStep = (cursor, { account, actions }, block, rule
 export const applyTransaction: TransactionStep = (...all) =>
   chargeTransaction(...all) ?? applyActions(...all);
 
+/** Adds a transaction to the block if `step` and its signature pass. Otherwise returns why it is refused. */
+function include(
+  step: TransactionStep,
+  cursor: StateCursor,
+  signed: SignedTransaction,
+  block: OrderedAt,
+  rules: LedgerRules,
+): string | null {
+  const unsigned = (): string | null => {
+    const verdict = admitTransaction(signed, rules);
+    return verdict.verdict === 'accept' ? null : verdict.code;
+  };
+  const refusal = cursor.attempt(
+    () => step(cursor, signed.transaction, block, rules) ?? unsigned(),
+  );
+  if (refusal !== null) return refusal;
+  mark('Q13');
+  cursor.transactions++;
+  return null;
+}
+
 /**
  * Orders a transaction. A transaction with `priceMax` pays and is ordered even if an action fails.
  * @see spec/protocol/legacy.md Q5; account.md Q13, F29
@@ -143,18 +160,14 @@ export function orderTransaction(
   rules: LedgerRules,
 ): string | null {
   const { transaction } = signed;
-  if (!rules.features.weights && cursor.transactions >= blockTransactionCountMax)
-    return code('Q5', 'BLOCK_TOO_MANY_TRANSACTIONS');
-  const unsigned = (): string | null => {
-    const verdict = admitTransaction(signed, rules);
-    return verdict.verdict === 'accept' ? null : verdict.code;
-  };
-  const first = isLegacyTransaction(transaction) ? applyTransaction : chargeTransaction;
-  const refusal = cursor.attempt(() => first(cursor, transaction, block, rules) ?? unsigned());
+  // Rules 2 and 3 count a block's transactions, and their transactions are refused if an action fails.
+  const lack = rules.features.weights ? null : lackOfLegacyRoom(cursor);
+  if (lack !== null) return lack;
+  if (isLegacyTransaction(transaction))
+    return include(applyTransaction, cursor, signed, block, rules);
+
+  const refusal = include(chargeTransaction, cursor, signed, block, rules);
   if (refusal !== null) return refusal;
-  mark('Q13');
-  cursor.transactions++;
-  if (isLegacyTransaction(transaction)) return null;
   const failure = cursor.attempt(() => applyActions(cursor, transaction, block, rules));
   if (failure === null) return null;
   mark('F29');

@@ -2,7 +2,7 @@
 
 import { hex } from '../../bytes.ts';
 import { type LaneState, lastWave } from '../../lane/lane.ts';
-import type { LaneRef, StateCursor } from '../state.ts';
+import { hasWeights, type LaneRef, type StateCursor } from '../state.ts';
 import { behind } from '../weight.ts';
 import { anyLane, laneEntry } from './lane-entry.ts';
 
@@ -37,7 +37,7 @@ export function tickAt(timeMs: number): number {
 /** Schedules a check of a lane for a tick. */
 export function lookAt(cursor: StateCursor, ref: LaneRef, tick: number): void {
   const lanes = cursor.due(tick);
-  if (cursor.load === null || lanes.length < pageLaneCount) {
+  if (!hasWeights(cursor) || lanes.length < pageLaneCount) {
     cursor.setDue(tick, [...lanes, ref]);
     return;
   }

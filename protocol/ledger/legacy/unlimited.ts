@@ -1,6 +1,7 @@
 /** The work of a block under rules 1 to 3, which do everything that is due at once. */
 
-import { mark } from '../../assert.ts';
+import { code, mark } from '../../assert.ts';
+import { blockTransactionCountMax } from '../../params.ts';
 import { secondOf } from '../accounts/nonces.ts';
 import type { BlockContext } from '../context.ts';
 import { tickMs } from '../jobs/agenda.ts';
@@ -28,4 +29,9 @@ export function forgetAllNonces(cursor: StateCursor, { parent, timeMs }: BlockCo
   mark('L18');
   for (let second = secondOf(parent.timeMs); second < secondOf(timeMs); second++)
     cursor.forgetNonces(second);
+}
+
+/** Without weights, a block is limited by its number of transactions. @see spec/protocol/legacy.md Q5 */
+export function lackOfLegacyRoom({ transactions }: StateCursor): string | null {
+  return transactions < blockTransactionCountMax ? null : code('Q5', 'BLOCK_TOO_MANY_TRANSACTIONS');
 }

@@ -38,7 +38,10 @@ import { allowedOrders } from './task.ts';
 const endWeight = 100;
 const chooseWeight = 10;
 
-/** Small orders never reach the limit on their bytes. */
+/**
+ * The waiting orders that fit into one group, with the writers taking turns. The limit on bytes is that of
+ * large orders. It can apply under all rules, because even a full group of small orders stays below it.
+ */
 function nextOrders(store: OrderStore): readonly TableOrder[] {
   const orders: TableOrder[] = [];
   let bytes = 0;
@@ -63,8 +66,11 @@ function termsOf(
   const rate = price * BigInt(perLane);
   const terms = { table, root, version, timeMs, price, rate, room: roomFor(ledger, head) };
   const allows = allowedOrders(ledger, head);
-  if (allows !== 'transactions') return { ...terms, allows, format: 1, patch: null };
-  assert(head.format === 2, 'only a table of format 2 runs transactions');
+  if (head.format === 1) {
+    assert(allows !== 'transactions', 'a table of format 1 runs no transactions');
+    return { ...terms, allows, format: head.format, patch: null };
+  }
+  assert(allows === 'transactions', 'all rules that have format 2 allow transactions');
   const { format, patch, createdMs } = head;
   const { features, version: rules } = ledger.rules;
   if (features.rulesInCalls) mark('CT16');
@@ -123,7 +129,7 @@ export function orderGroup(
   chooseCertifiedLanes(cursor, jobId(job), true, rules);
 }
 
-/** A seat stores the new pages before it votes, so a vote is as good as `stored`. @see spec/protocol/orders.md Z69 */
+/** A seat stores the new rows before it votes, so a vote is as good as `stored`. @see spec/protocol/orders.md Z69 */
 export function noteVoters(ledger: TaskLedger, { table }: GroupTask, ended: EndedJob): void {
   mark('Z69');
   const place = orderStore(ledger.cursor, table).group();

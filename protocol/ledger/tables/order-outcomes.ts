@@ -107,7 +107,10 @@ function asRun(order: TableOrder, timeMs: number, result?: OrderResult): Unstage
   };
 }
 
-/** What the outcome of an order says about its kind. */
+/**
+ * The fields of an ended order that depend on its kind. A large order also keeps its fuel limit, and an
+ * order of transactions keeps the root of their outcomes.
+ */
 function keptTerms(order: TableOrder, outcomes: Uint8Array | null) {
   if (order.size === 'small') return { size: order.size, entry: order.entry };
   const { size, entry, fuelMax } = order;
@@ -253,8 +256,10 @@ export function endGroup(
     return record;
   });
   const first = endOf(result?.results[0]);
+  // A large order gets the record of a group even when it is alone, so that it is rerun from the log.
   const isLarge = orders[0]!.size === 'large';
   if (isLarge) mark('Z123');
+  // A lone order that exceeded its limits gets only its own outcome, and no record of a transition.
   const hasRecord = count > 1 || first.kind === 'done' || first.failure.code !== notSmallCode;
   if (hasRecord && (count > 1 || isLarge))
     writeRecord(ledger, table, { ...run, ...totalsOf(records), timeMs, batch: log }, outcome);

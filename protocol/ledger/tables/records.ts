@@ -94,7 +94,10 @@ export function advanceHead(
   place.set({ ...headAt(head, size, ledger.timeMs), deposit, version: head.version + 1 });
 }
 
-/** A version without a patch has the root of the one before it, whose patch therefore stays. */
+/**
+ * The head with the root and size of a new version. A version that changes no row has no patch. The head
+ * then keeps its earlier patch, which still leads to the same root.
+ */
 function headAt(head: TableHead, size: TableOutcomeSize, timeMs: number): TableHead {
   if (size.format === 1) {
     assert(head.format === 1, 'no run converts a table back to format 1');
