@@ -28,13 +28,13 @@ import {
   fileOption,
   parseTime,
   printResult,
+  programOf,
   tableArgument as table,
   tableOptions,
   textOption,
   withTables,
 } from './open.ts';
 import { checkHideOptions, hiddenMessages, hideOptions } from './private-fields.ts';
-import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
 import { pieceSaver, writeRefusals } from './refusals-file.ts';
 import { showSplit } from './split-lines.ts';

@@ -2,12 +2,14 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { loadStepProgram } from '../../authoring/load-program.ts';
 import { instantMs } from '../../base/printed-values.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import { spaceWarner } from '../../client/tables/low-space.ts';
 import type { ChangedRows } from '../../client/tables/read/changed-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
+import { tableProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
@@ -157,4 +159,10 @@ export function changedRowLines({ rows, truncated }: ChangedRows): readonly stri
   else if (rows.length > lines.length)
     lines.push(`and ${rows.length - lines.length} more, which --json lists`);
   return lines;
+}
+
+/** Loads the program that an option names. */
+export async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
+  if (given === 'none') return null;
+  return tableProgram(await loadStepProgram(given, context.resolvePath));
 }

@@ -13,21 +13,24 @@ import type { NewTable, TableSettings } from '../../client/tables/tables.ts';
 import { howMany, versionText } from '../../client/tables/text.ts';
 import { exportsTransact } from '../../sandbox/executor/program.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
+import { rowsIn } from '../../verifier/tables/rows-file.ts';
 import { accountKey, keyForms, priceLimit } from '../account/keys.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { parseAdversary, parseLoss } from '../frame/options.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
+import { costLine } from './applied-lines.ts';
 import { tableApply } from './apply.ts';
 import { readingsOf } from './backup.ts';
 import { tableCall } from './call.ts';
-import { tableConvert } from './convert.ts';
 import { tableMirror, tableWatch } from './follow.ts';
-import { rowsIn } from './initial-rows.ts';
 import { inputFileOptions, openInputFile, openRowsFile } from './input-file.ts';
 import {
   countOption,
+  fileOption,
   printResult,
+  programOf,
   tableArgument as table,
   tableArgument,
   tableOptions,
@@ -36,7 +39,6 @@ import {
 } from './open.ts';
 import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
 import { tableGroupKey } from './private-fields.ts';
-import { programOf } from './program.ts';
 import { batchProgress } from './progress.ts';
 import { tableReadCommands } from './read.ts';
 import { tableStatements } from './statements.ts';
@@ -223,6 +225,32 @@ const configure = defineCommand({
   },
 });
 
+const convert = defineCommand({
+  name: 'table convert',
+  writes: true,
+  summary: 'Convert your table to format 2, with the same rows and address.',
+  examples: [['anwansi table convert bank', 'This cannot be undone.']],
+  arguments: { table: tableArgument },
+  options: { ...tableOptions, priceLimit, receipt: fileOption('Output file for the receipt.') },
+  run: (context, values) =>
+    withTables(context, values, 'write', async ({ tables, table }) => {
+      const { output } = context;
+      if (values.receipt !== undefined) await checkTarget(values.receipt);
+      const display = batchProgress(context, 'converting the table');
+      const { receipt, ...converted } = await tables
+        .convert(table, { onProgress: display.report })
+        .finally(display.end);
+      output.writing(true);
+      if (converted.resumed) output.note('a conversion had already begun, so this is its outcome');
+      if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);
+      printResult(context, converted, [
+        `${versionText(converted)}: converted to format 2`,
+        `root ${converted.root}`,
+        costLine(converted.cost),
+      ]);
+    }),
+});
+
 const cancel = defineCommand({
   name: 'table cancel',
   writes: true,
@@ -277,7 +305,7 @@ export const tableCommands = [
   tableMirror,
   restore,
   configure,
-  tableConvert,
+  convert,
   cancel,
   remove,
 ];

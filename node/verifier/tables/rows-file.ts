@@ -1,4 +1,4 @@
-/** Detects the format of a file, and reads the messages of a batch from it. */
+/** Detects the format of a file, and reads the messages of a batch or the rows of a new table from it. */
 
 import { utf8 } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
@@ -124,4 +124,28 @@ export async function batchIn(
     }
   }
   return count === 0 ? null : messages();
+}
+
+export async function* jsonRowsIn(
+  file: InputFile,
+  options: RowFileOptions,
+): AsyncGenerator<TableRow> {
+  let isReported = false;
+  for await (const row of jsonEntries(file, 'value', options)) {
+    if (row.value === null && !isReported) {
+      isReported = true;
+      options.note(`line ${row.line} has the value null, so its key gets no row`);
+    }
+    yield row;
+  }
+}
+
+/** Reads a table once to infer its column types, and returns a function that reads its rows. */
+export async function rowsIn(
+  file: InputFile,
+  options: RowFileOptions,
+): Promise<() => AsyncIterable<TableRow>> {
+  const start = await startOf(file, options);
+  if (start === 'json') return () => jsonRowsIn(file, options);
+  return tabularRows(file, options, start === 'parquet');
 }

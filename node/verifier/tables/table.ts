@@ -42,8 +42,15 @@ import { sentence } from '../text.ts';
 import { oneBatch } from './batch.ts';
 import { messagesIn } from './json-file.ts';
 import { type BatchRequests, isAllRefused } from './refusals.ts';
-import { controlFacts, idText, outcomeFacts, tableAccounts, tableFacts } from './table-facts.ts';
-import { messageOutcome, rangeOutcome } from './table-parts.ts';
+import {
+  controlFacts,
+  idText,
+  messageOutcome,
+  outcomeFacts,
+  rangeOutcome,
+  tableAccounts,
+  tableFacts,
+} from './table-facts.ts';
 
 export type TableFields = {
   readonly kind: 'table-proof';

@@ -5,10 +5,9 @@ import { isTemporal } from '../../../engines/reader/tally.ts';
 import type { InputFile } from '../../../program/input.ts';
 import type { TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
-import { startOf } from '../../../verifier/tables/rows-file.ts';
+import { jsonRowsIn, startOf } from '../../../verifier/tables/rows-file.ts';
 import { converterFor, type SourceColumn } from '../../../verifier/tables/stored-column.ts';
 import { openTabular, type RowFileOptions } from '../../../verifier/tables/tabular-file.ts';
-import { jsonRowsIn } from '../initial-rows.ts';
 import {
   allConversions,
   type CellReading,

@@ -10,10 +10,10 @@ import { emptyState, memoryAccess } from '../../../../node/authoring/memory-tabl
 import { sourceProgram } from '../../../../node/authoring/memory-table/source-sandbox.ts';
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
 import { rowsToImport } from '../../../../node/cli/table/import/import.ts';
-import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
 import { importRows } from '../../../../node/client/typed/bulk-calls.ts';
 import type { StandardSchema } from '../../../../node/definition/types.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
+import { rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
 import type { RowFileOptions } from '../../../../node/verifier/tables/tabular-file.ts';
 import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { rounds } from '../../../support/effort.ts';

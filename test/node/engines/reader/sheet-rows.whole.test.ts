@@ -2,11 +2,11 @@
 // Method: generated workbooks, each with a twin that lacks the surprise or is read by version 2.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
 import { cellValue } from '../../../../node/engines/reader/values.ts';
 import { numberedVersions } from '../../../../node/engines/sql/features.ts';
 import type { QueryReading } from '../../../../node/engines/sql/table-reader.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
+import { rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { outcomeOf } from '../../../support/formats/read.ts';
 import {

@@ -4,12 +4,11 @@
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { rowsIn } from '../../../../node/cli/table/initial-rows.ts';
 import { checkRows } from '../../../../node/client/tables/admin/check-rows.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { batchesOf, oneBatch } from '../../../../node/verifier/tables/batch.ts';
 import { messagesIn } from '../../../../node/verifier/tables/json-file.ts';
-import { batchIn } from '../../../../node/verifier/tables/rows-file.ts';
+import { batchIn, rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
 import type { RowFileOptions } from '../../../../node/verifier/tables/tabular-file.ts';
 import { all as allOf } from '../../../support/nodes/client-answers.ts';
 
