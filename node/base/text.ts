@@ -138,3 +138,13 @@ export function validatorText({
 export function counted(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
 }
+
+/** Returns a function that calls `warn` once for each distinct message, and at most `countMax` times. */
+export function withoutRepeats(warn: (text: string) => void, countMax = Infinity): typeof warn {
+  const warned = new Set<string>();
+  return (text) => {
+    if (warned.has(text) || warned.size >= countMax) return;
+    warned.add(text);
+    warn(text);
+  };
+}

@@ -5,6 +5,8 @@
  * the call could pay wrongly. Any other unknown name gets one warning, because programs that were
  * written for an earlier release may pass it.
  */
+
+import { withoutRepeats } from '../base/text.ts';
 import { invalidOptions } from '../program/job-error.ts';
 import { quoted } from '../verifier/tables/error.ts';
 
@@ -81,7 +83,6 @@ export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 
 /** Bounds the memory and the log if the names come from data. */
 const warningCountMax = 100;
-const warned = new Set<string>();
 
 /**
  * @param subject - What has the options, such as `tables.apply`.
@@ -114,11 +115,7 @@ export function checkOptions(
   }
 }
 
-function warnOnce(text: string): void {
-  if (warned.has(text) || warned.size >= warningCountMax) return;
-  warned.add(text);
-  console.warn(`anwansi: ${text}`);
-}
+const warnOnce = withoutRepeats((text) => console.warn(`anwansi: ${text}`), warningCountMax);
 
 /** An embedded network can be spread into the options of any call that takes a node. */
 export const networkFields = { node: true, executor: true, signal: true, stop: true } as const;

@@ -1,7 +1,7 @@
 /** A mirror's copy of a table of format 2. It is on disk, so its memory does not grow with the table. */
 import { patchOf } from '../../protocol/table/encoding/rounds.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
-import { isSameTrie, TrieNode, trieOf } from '../../protocol/table/trie/node.ts';
+import { isSameTrie, type TrieNode, trieOf } from '../../protocol/table/trie/node.ts';
 import { patchCodec } from '../../protocol/table/trie/patch.ts';
 import { bitAt, bucketIndexOf, sideOf, spanOf } from '../../protocol/table/trie/path.ts';
 import {
@@ -28,8 +28,8 @@ import { driveTable, type TableBlobs, type TableSandbox } from '../program/local
 import { VersionDraft } from '../validator/tables/trie/draft.ts';
 import { type Chunks, placeOfStub } from '../validator/tables/trie/store/chunks.ts';
 import {
-  type Buckets,
-  bucketsOf,
+  bucketsIn,
+  bucketsQuery,
   type TrieVersions,
 } from '../validator/tables/trie/store/versions.ts';
 import { allBuckets, type FoundTrie, type StoredTries } from './stored-tries.ts';
@@ -39,10 +39,6 @@ const sectionGrain: TrieGrain = { rows: 2_048, bytes: 262_144, bits: 0 };
 const concurrentSectionCount = 3;
 /** A comparison reads a subtree with at most this many rows at once. */
 const fewRowCountMax = 16;
-
-const bucketQuery = spanQuery(grains.buckets);
-const bucketsIn = (view: TrieView): Buckets =>
-  bucketsOf(view.pieces(bucketQuery).map((piece) => TrieNode.stub(piece)));
 
 export class StoredReplica implements TrieFormatReplica {
   readonly #tries: StoredTries;
@@ -64,7 +60,7 @@ export class StoredReplica implements TrieFormatReplica {
   async #stored(at: VersionName): Promise<FoundTrie> {
     const found = this.#tries.find(at.root);
     if (found !== null) return found;
-    const outline = await this.#fill(at, await fetchTop(this.#source, at), bucketQuery);
+    const outline = await this.#fill(at, await fetchTop(this.#source, at), bucketsQuery);
     const versions = await this.#tries.versionsOf(outline.separator);
     const buckets: (TrieNode | null)[] = [];
     for (const stub of bucketsIn(outline))

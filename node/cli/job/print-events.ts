@@ -3,6 +3,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { faultyMax } from '../../../protocol/params.ts';
 import { codeEntry } from '../../base/codes.ts';
+import { withoutRepeats } from '../../base/text.ts';
 import type { JobWork } from '../../client/jobs/engine.ts';
 import type { Emit, PipelineEvent } from '../../client/jobs/events.ts';
 import { explainRefusal } from '../../client/jobs/explain-failure.ts';
@@ -107,11 +108,7 @@ function stepPrinter(connection: JobConnection, context: Context): StepPrinter {
   const { output } = context;
   const leave = leaving(connection.url, context);
   const stages = stagePrinter(connection, context);
-  const warned = new Set<string>();
-  const warnOnce = (text: string): void => {
-    if (!warned.has(text)) output.warn(text);
-    warned.add(text);
-  };
+  const warnOnce = withoutRepeats(output.warn);
   /** The job that is being followed. `drawnMs` is the time at which it was first seen running. */
   let followed: { id: Uint8Array; drawnMs: number | null } | null = null;
   let progress: ReturnType<Output['progress']> | null = null;

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { looksLikeTime, safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
+import { withoutRepeats } from '../../base/text.ts';
 import type { ArchivedVersion } from '../../mirror/archive.ts';
 import type { MirrorDatabase } from '../../mirror/database.ts';
 import type { Context } from '../frame/command.ts';
@@ -50,11 +51,7 @@ export function databaseOpener(
   { environment, resolvePath, output }: Context,
 ): () => Promise<MirrorDatabase> {
   // A mirror opens its database again after each outage.
-  const warned = new Set<string>();
-  const warn = (text: string): void => {
-    if (!warned.has(text)) output.warn(text);
-    warned.add(text);
-  };
+  const warn = withoutRepeats((text) => output.warn(text));
   return async () => {
     const { isPostgresUrl, openDatabase } = await import('../../mirror/database.ts');
     if (isPostgresUrl(target))

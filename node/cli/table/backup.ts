@@ -2,9 +2,9 @@
 import { createHash } from 'node:crypto';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { parseJson } from '../../../protocol/json.ts';
-import { InvalidRow, valueText } from '../../../protocol/table/row.ts';
+import { valueText } from '../../../protocol/table/row.ts';
 import type { InputFile } from '../../program/input.ts';
-import type { TableRow } from '../../verifier/tables/batch.ts';
+import { type TableRow, unlessInvalid } from '../../verifier/tables/batch.ts';
 import { exportedRows, type ReadingOptions } from '../../verifier/tables/json-file.ts';
 import { startOf } from '../../verifier/tables/rows-file.ts';
 import { tabularRows } from '../../verifier/tables/tabular-file.ts';
@@ -48,13 +48,7 @@ async function* storableRows(
 ): AsyncGenerator<TableRow> {
   for await (const row of rows) {
     const value = convert(row.value);
-    try {
-      valueText(value);
-    } catch (error) {
-      if (error instanceof InvalidRow) continue;
-      throw error;
-    }
-    yield { ...row, value };
+    if (unlessInvalid(() => valueText(value)) !== null) yield { ...row, value };
   }
 }
 

@@ -1,5 +1,6 @@
 /** The input file of `table create`, `apply` and `restore`, and the options for reading it. */
 
+import { withoutRepeats } from '../../base/text.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
 import { keyTwice, type Streamed, type TableMessage } from '../../verifier/tables/batch.ts';
@@ -49,12 +50,7 @@ export async function openRowsFile(
 ): Promise<OpenedRowsFile> {
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
   if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
-  const warned = new Set<string>();
-  const note = (warning: string): void => {
-    if (warned.size === warningCountMax || warned.has(warning)) return;
-    warned.add(warning);
-    output.warn(`${path}: ${warning}`);
-  };
+  const note = withoutRepeats((warning) => output.warn(`${path}: ${warning}`), warningCountMax);
   return { file: file!, options: { note, signal } };
 }
 

@@ -114,18 +114,16 @@ const get = defineCommand({
     const at = archived ? undefined : parseAt(values.at);
     const named = { ...values, table: archived ? hex(archived.table) : values.table };
     return withTables(context, named, 'read', async ({ tables, table, session }) => {
+      const address = tables.address(table);
       const row =
         known ??
         (at === undefined
           ? await tables.get(table, key)
           : oneRow(await tables.getMany(table, [key], { at })));
-      if (values.statement === undefined) return report(tables.address(table), row);
+      if (values.statement === undefined) return report(address, row);
       const { statementOfProof } = await import('../../client/tables/read/statements.ts');
-      return report(
-        tables.address(table),
-        row,
-        (await statementOfProof(session, tables.address(table), row.version, row.proof)).statement,
-      );
+      const { statement } = await statementOfProof(session, address, row.version, row.proof);
+      return report(address, row, statement);
     });
   },
 });
@@ -159,38 +157,27 @@ const exportRows = defineCommand({
       const at = parseAt(values.at);
       return withTables(context, values, 'read', async ({ tables, table }) => {
         const rows = await tables.rows(table, at);
-        const { version, root, count, blockTimeMs, staleWarning } = rows;
-        await writeRows(context, out, encoder, () => rows, {
-          version,
-          root,
-          rows: count,
-          blockTimeMs,
-          staleWarning,
-        });
+        await writeRows(context, out, encoder, () => rows, rows);
       });
     }
     const archived = await archivedVersion(context, mirror, values);
     const { version, root, pages } = archived;
     const { rowsOfPages } = await import('../../client/tables/read/many-rows.ts');
     const count = pages.reduce((sum, page) => sum + page.rows, 0);
-    await writeRows(context, out, encoder, () => rowsOfPages(archived), {
-      version,
-      root,
-      rows: count,
-    });
+    await writeRows(context, out, encoder, () => rowsOfPages(archived), { version, root, count });
   },
 });
+
+/** A version from a mirror has no freshness. */
+type ExportedVersion = Partial<Freshness> &
+  Pick<ManyRows, 'version' | 'root'> & { readonly count: number };
 
 async function writeRows(
   context: Context,
   out: string,
   { encode, compressor, isExact }: RowEncoder,
   open: OpenRows,
-  summary: Partial<Freshness> & {
-    readonly version: number;
-    readonly root: string;
-    readonly rows: number;
-  },
+  { version, root, count, blockTimeMs, staleWarning }: ExportedVersion,
 ): Promise<void> {
   const { output, signal, onExit } = context;
   if (out !== '-') {
@@ -213,10 +200,8 @@ async function writeRows(
       output.event(part, typeof part === 'string' ? part.slice(0, -1) : '');
       signal.throwIfAborted();
     }
-  output.note(
-    `${howMany(summary.rows, 'row')} of version ${summary.version}, root ${summary.root}`,
-  );
-  if (output.json) output.result(summary, '');
+  output.note(`${howMany(count, 'row')} of version ${version}, root ${root}`);
+  if (output.json) output.result({ version, root, rows: count, blockTimeMs, staleWarning }, '');
 }
 
 /** Reads an export with columns back, because a backup must not fail only when it is needed. */

@@ -110,11 +110,12 @@ function streamOf(access: TableAccess, name: string, closed: AbortSignal): objec
   };
 }
 
+/** @param closing - Is aborted by `$close`. */
 export function typedClient<T extends TableDefinition>(
   { data, operations }: T,
   access: TableAccess,
+  closing = new AbortController(),
 ): TableClient<T> {
-  const closing = new AbortController();
   const each = <Part>(
     parts: Readonly<Record<string, Part>>,
     open: (access: TableAccess, name: string, part: Part) => object,
@@ -177,12 +178,8 @@ export async function openTable<T extends TableDefinition>(
   const session = await openSession(options);
   const access = await networkAccess(session, namedTable(session, table), fuel);
   const closing = new AbortController();
-  const close = (): Promise<void> => {
-    closing.abort();
-    return access.close();
-  };
   const $tables = closableAccount(session, closing.signal);
-  return { ...typedClient(definition, { ...access, close }), $tables };
+  return { ...typedClient(definition, access, closing), $tables };
 }
 
 /** The untyped library, whose watchers end with the typed client. */

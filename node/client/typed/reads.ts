@@ -1,6 +1,5 @@
 /** Reads rows and pages of one version, and runs queries on it. */
 import { assert } from '../../../protocol/assert.ts';
-import { parseJson } from '../../../protocol/json.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
 import { messageFuelMax } from '../../../protocol/table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
@@ -15,10 +14,15 @@ import type { HostRows } from '../../base/interfaces.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
 import { separator } from '../../definition/keys.ts';
-import type { KeyedValue, ReadingRows, RowRead } from '../../definition/list.ts';
+import type { ReadingRows, RowRead } from '../../definition/list.ts';
 import { readRefusal } from '../../definition/refusals.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
-import { checkedKey, checkedValue, type TableMessage } from '../../verifier/tables/batch.ts';
+import {
+  checkedKey,
+  checkedValue,
+  parseRow,
+  type TableMessage,
+} from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
 import { callFailed, RefusalError } from './errors.ts';
@@ -54,17 +58,12 @@ async function fetchLines({ open }: OpenedVersion, reads: readonly RowRead[]): P
   });
 }
 
-function keyedValueOf(line: string): KeyedValue {
-  const [key, value] = parseJson(line) as [string, unknown];
-  return { key, value };
-}
-
 export async function readRows(
   version: OpenedVersion,
   reads: readonly RowRead[],
 ): Promise<unknown[]> {
   return (await fetchLines(version, reads)).map((lines, at) => {
-    const rows = lines.map(keyedValueOf);
+    const rows = lines.map(parseRow);
     return typeof reads[at] === 'string' ? (rows[0]?.value ?? null) : rows;
   });
 }

@@ -4,7 +4,6 @@ import { AssertionError, unreachable } from '../../../protocol/assert.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
 import { foldFuelOf } from '../../../protocol/job/paid-fuel.ts';
-import { runTableLane, type TableLaneTask } from '../../../protocol/ledger/tables/run-lane.ts';
 import type { ComputeTask } from '../../../protocol/ledger/tasks/store.ts';
 import { textBytesMax } from '../../../protocol/machine/value.ts';
 import { blobCid, listBlob, verifyListBlob } from '../../../protocol/merkle/blob.ts';
@@ -76,10 +75,6 @@ export class SimulatedJobs {
       value = folded.value;
     }
     return value;
-  }
-
-  tableLane(task: TableLaneTask, program: SimulatedProgram | undefined): Uint8Array {
-    return this.drive(runTableLane(task, { lane: 0, lanes: 1 }), program).value;
   }
 
   /** Synchronous, because invariants read tables. */

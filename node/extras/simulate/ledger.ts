@@ -8,7 +8,7 @@ import type { ClosedLane } from '../../../protocol/ledger/job-record.ts';
 import { type MachineLedger, machineLedger } from '../../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { laneTaskOf } from '../../../protocol/ledger/tables/run-lane.ts';
+import { laneTaskOf, runTableLane } from '../../../protocol/ledger/tables/run-lane.ts';
 import { beginTasks, endTasks, hasTaskBacklog } from '../../../protocol/ledger/task-scheduler.ts';
 import { Unexpected } from '../../../protocol/machine/json.ts';
 import { laneResultCodec, runSharedLane } from '../../../protocol/machine/shared-lane.ts';
@@ -352,13 +352,11 @@ export class SimulatedLedger {
       const outcome = this.jobs.compute(task);
       return outcome === null || isFaulty() ? null : outcome;
     }
-    if ('table' in task)
-      return isFaulty()
-        ? null
-        : this.jobs.tableLane(
-            laneTaskOf(this.#ledger.cursor, task),
-            this.#programOf(task.job.program),
-          );
+    if ('table' in task) {
+      if (isFaulty()) return null;
+      const work = runTableLane(laneTaskOf(this.#ledger.cursor, task), { lane: 0, lanes: 1 });
+      return this.jobs.drive(work, this.#programOf(task.job.program)).value;
+    }
     if (task.kind !== 'shared') return null;
     const programs = task.turns.map(({ program }) => this.#programOf(program));
     if (programs.includes(undefined) || isFaulty()) return null;

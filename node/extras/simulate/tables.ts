@@ -1,6 +1,5 @@
 /** Tables on the simulated ledger: their batches, the confirmations of holders, and their rows. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { parseJson } from '../../../protocol/json.ts';
 import type { MachineLedger } from '../../../protocol/ledger/machines/store.ts';
 import {
   type TableHead,
@@ -15,7 +14,12 @@ import { readPageList, readPages } from '../../../protocol/table/legacy/page.ts'
 import { textAt } from '../../../protocol/table/row.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import { refusalsIn } from '../../client/tables/read/read.ts';
-import { checkedValue, oneBatch, type TableMessage } from '../../verifier/tables/batch.ts';
+import {
+  checkedValue,
+  oneBatch,
+  parseRow,
+  type TableMessage,
+} from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { MachineAnswer, MachineCall } from './call.ts';
 import { demand } from './error.ts';
@@ -129,11 +133,11 @@ export class SimulatedTables {
 
   get(name: string, key: string): unknown {
     const line = this.#lines(name).get(key);
-    return line === undefined ? undefined : rowOf(line).value;
+    return line === undefined ? undefined : parseRow(line).value;
   }
 
   rows(name: string): { key: string; value: unknown }[] {
-    return Array.from(this.#lines(name).values(), rowOf);
+    return Array.from(this.#lines(name).values(), parseRow);
   }
 
   #lines(name: string): ReadonlyMap<string, string> {
@@ -158,11 +162,6 @@ export class SimulatedTables {
     const refused = refusals === null ? [] : refusalsIn(this.#parts.jobs.read(refusals));
     return { failure: null, value: { version: version + 1, refusals: refused } };
   }
-}
-
-function rowOf(line: string): { key: string; value: unknown } {
-  const [key, value] = parseJson(line) as [string, unknown];
-  return { key, value };
 }
 
 async function contentOf({ to, method, value }: MachineCall, isEdit: boolean) {

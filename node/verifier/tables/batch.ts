@@ -65,6 +65,12 @@ export function checkedLine(key: string, value: unknown, line: number | null): s
   return `[${checkedKey(key, line)},${checkedValue(value, key, line)}]`;
 }
 
+/** The key and value in a stored line. */
+export function parseRow<Value = unknown>(line: string): TableRow<Value> {
+  const [key, value] = parseJson(line) as [string, Value];
+  return { key, value };
+}
+
 /** Null if `read` meets an invalid row. */
 export function unlessInvalid<T>(read: () => T): T | null {
   try {

@@ -4,7 +4,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
-import { InvalidRow, keyText, rowKeyBytesMax } from '../../../protocol/table/row.ts';
+import { isKey, keyText, rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { checkedValue } from './batch.ts';
 import { quoted, TableError } from './error.ts';
 
@@ -54,14 +54,11 @@ export function placeText({ table, key, field }: FieldPlace): string {
   const invalid = (message: string): TableError => new TableError('PRIVATE_FIELD_INVALID', message);
   if (!isHex(table, 32))
     throw invalid('a private field needs its table’s address, as 64 lowercase hexadecimal digits');
-  try {
-    return `["anwansi private 1","${table}",${keyText(key)},${keyText(field)}]`;
-  } catch (error) {
-    if (!(error instanceof InvalidRow)) throw error;
+  if (!isKey(key) || !isKey(field))
     throw invalid(
       `the key and name of a private field are strings of 1 to ${rowKeyBytesMax} bytes`,
     );
-  }
+  return `["anwansi private 1","${table}",${keyText(key)},${keyText(field)}]`;
 }
 
 /** The canonical JSON of a private value. @throws TableError PRIVATE_FIELD_INVALID */

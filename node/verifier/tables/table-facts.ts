@@ -71,24 +71,19 @@ export function outcomeFacts(
       }),
       ...groupTexts(proved.record, proved.order),
     });
-  const { version, at } = headTexts(proved.head, entry);
   return factsOf({
-    version,
+    version: headText(proved.head),
     key: JSON.stringify(proved.key),
     value: proved.value ?? 'none: the table has no such row',
-    at,
+    at: provedAtText(entry),
   });
 }
 
-export function headTexts(
-  { version, root }: TableHead,
-  { height, timeMs }: ProvedEntry,
-): Readonly<Record<'version' | 'at', string>> {
-  return {
-    version: `${version}, root ${idText(root)}`,
-    at: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
-  };
+export function provedAtText({ height, timeMs }: Pick<ProvedEntry, 'height' | 'timeMs'>): string {
+  return `height ${height}, ${dateText(timeMs)}; later versions are not covered`;
 }
+
+const headText = ({ version, root }: TableHead): string => `${version}, root ${idText(root)}`;
 
 function transactionTexts(
   { messages, refused }: TransitionRecord,
@@ -164,7 +159,7 @@ function extentText({
 
 export function rangeOutcome(proved: ProvedAs<'range'>, entry: ProvedEntry): ProvedOutcome {
   const { head, prefix, rows, isComplete } = proved;
-  const { version, at } = headTexts(head, entry);
+  const version = headText(head);
   const count = counted(rows.length, 'row');
   const lines = rows.map(({ key, value }) => oneLine(`${JSON.stringify(key)}: ${value}`));
   return {
@@ -175,7 +170,7 @@ export function rangeOutcome(proved: ProvedAs<'range'>, entry: ProvedEntry): Pro
     facts: [
       ...factsOf({ version, prefix: JSON.stringify(prefix), shows: extentText(proved) }),
       { name: 'rows', text: count, ...(rows.length > 0 && { lines }) },
-      ...factsOf({ at }),
+      ...factsOf({ at: provedAtText(entry) }),
     ],
     warnings: isComplete ? [] : ['This proof does not cover all rows with its prefix.'],
   };

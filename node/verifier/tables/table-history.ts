@@ -27,7 +27,7 @@ import { accountText } from '../submitters.ts';
 import { dateText } from '../text.ts';
 import type { ControlView } from './control-text.ts';
 import { compareBlob } from './table.ts';
-import { controlFacts, idText } from './table-facts.ts';
+import { controlFacts, idText, provedAtText } from './table-facts.ts';
 
 /** A program or a writer, with the number of audited versions that it made. */
 type VersionMaker = { readonly id: string; readonly versions: number };
@@ -173,7 +173,7 @@ function summaryOf(history: ProvedHistory): HistorySummary {
 }
 
 function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
-  const { since, sinceRoot, version, root, height, timeMs, writers, converted } = summary;
+  const { since, sinceRoot, version, root, writers, converted } = summary;
   const written = version - since - Number(converted !== undefined);
   const unnamed = writers.reduce((left, { versions }) => left - versions, written);
   const others = { name: 'writer', text: `not shown for ${counted(unnamed, 'version')}` };
@@ -195,10 +195,7 @@ function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOut
       ...(unnamed > 0 ? [others] : []),
       { name: 'from', text: `version ${since}, root ${sinceRoot ?? 'not shown'}` },
       { name: 'to', text: `version ${version}, root ${root}` },
-      {
-        name: 'at',
-        text: `height ${height}, ${dateText(timeMs)}; later versions are not covered`,
-      },
+      { name: 'at', text: provedAtText(summary) },
       { name: 'history', text: claim },
     ],
   };

@@ -10,7 +10,7 @@ import {
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import type { Freshness } from '../../../api-schema/freshness.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
-import { checkedKey, type TableRow } from '../../../verifier/tables/batch.ts';
+import { checkedKey, parseRow, type TableRow } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { type PageSource, pagesOf } from '../../../verifier/tables/pages.ts';
 import type { ReadSession, TableSession } from '../session.ts';
@@ -129,8 +129,5 @@ export async function earlierRow<Value>(
 
 export async function* rowsOfPages<Value>(version: PageSource): AsyncGenerator<TableRow<Value>> {
   for await (const page of pagesOf(version))
-    for (const line of linesOfBytes(page)) {
-      const [key, value] = parseJson(line) as [string, Value];
-      yield { key, value };
-    }
+    for (const line of linesOfBytes(page)) yield parseRow<Value>(line);
 }
