@@ -509,7 +509,7 @@ describe('an order', () => {
     expect(started(3, { fuel: 2n ** 30n, fuelMax: 2n ** 28n })).toBe(1);
     expect(started(3, { fuel: 2n ** 30n, fuelMax: 2n ** 28n - 1n })).toBe(2);
     // The failure of each step has its key and the detail `trap`.
-    const { entry: _, ...step } = orderOf([['k'.repeat(200), 0]], { fuel: 1n });
+    const step = orderOf([['k'.repeat(200), 0]], { fuel: 1n, entry: 'step' });
     const room = ledgerValueBytesMax - 2_048 - 100 * (104 + 200 + 4);
     expect(started(150, { fuel: 1n }, new Array(100).fill(step))).toBe(
       100 + Math.ceil(room / (104 + 34)),

@@ -96,7 +96,7 @@ function transit(
 function countsOf(end: ReturnType<typeof transit>) {
   if (end.failure !== null) return 'failed';
   const { root: _root, patch: _patch, ...counts } = end;
-  return { ...counts, pages: 0 };
+  return { ...counts, format: 2, pages: 0 };
 }
 
 function firstGather(host: TableHost, root: Uint8Array, lines: readonly unknown[], more = {}) {
