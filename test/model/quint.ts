@@ -131,7 +131,7 @@ export function counterexample(model: Model, invariant: string, edit?: Edit): Tr
   return simulate(model, { invariant, samples, ...(edit && { edit }) }).violation;
 }
 
-/** Random traces. The default seed differs from that of the stored traces. */
+/** Up to `count` distinct random traces. The default seed differs from that of the stored traces. */
 export function freshTraces<T extends Trace>(
   model: Model,
   count: number,
@@ -139,5 +139,6 @@ export function freshTraces<T extends Trace>(
 ): T[] {
   const { violation, traces } = simulate(model, { samples: count, traces: count, seed });
   if (violation) throw new Error(`${model.name}.qnt violates an invariant with seed ${seed}`);
-  return traces as T[];
+  // Quint writes a trace twice if it ends before the last step.
+  return [...new Map(traces.map((trace) => [JSON.stringify(trace), trace as T])).values()];
 }
