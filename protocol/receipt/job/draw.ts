@@ -49,7 +49,9 @@ export function checkJob(
     return wrong('AUDIT_JOB_ANCHOR', `the job's anchor does not match block ${job.anchorHeight}`);
   if (block.timeMs > job.includeByMs || !lifeFits(job.includeByMs, anchor.timeMs))
     return wrong('AUDIT_JOB_TIME', `the job was not valid at the time of block ${h}`);
-  const { tier, spare, rules, beacon, fuelCombine, fuelFold, fuelProgram, ...common } = record;
+  // A signed job never has certificate lanes, and its rules decide which other optional fields it has.
+  const { isDrawnEarly, lifeMs, ...hidden } = record;
+  const { tier, spare, rules, beacon, fuelCombine, fuelFold, fuelProgram, ...common } = hidden;
   const expectedRecord: JobRecord = {
     ...common,
     ...recordedTerms(job, version),
