@@ -30,6 +30,7 @@ test.each([
   'trie',
   'time',
   'orders',
+  'certificates',
   'machine',
   'stages',
 ])('the %s vectors match this implementation', (name) => {

@@ -482,7 +482,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const late = proofOf(world, stateKeys.epoch());
     const files = [
       ...ids.map((id) => receiptCodec.encode(issueReceipt(world.pieces(id)))),
-      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 7 })].map((one) =>
+      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 8 })].map((one) =>
         stateProofCodec.encode(one),
       ),
     ].map((bytes, at): Case => [`${at}`, bytes]);
@@ -497,6 +497,19 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       (wire, at): Case[] => (at % 47 === 0 ? [[`mutation ${at}`, dagCbor.encode(wire)]] : []),
     );
     expect(compare(changed)).not.toContain('VERIFIED');
+  });
+
+  test('receipts and proofs under rules 7, and a signed job that claims certificate lanes', () => {
+    const made = scene({ seats: 7, network: (n) => devWorld(n, 7), roles: { 1: 'lie' } });
+    const { world, id, bytes } = made;
+    const { row, earlier, conversion } = trieScene(7).honest;
+    const state = stateProofCodec.encode(proofOf(world, stateKeys.job(id)));
+    const honest = { job: bytes, state, row, earlier, conversion, ...partScene(7).honest };
+    expect(new Set(compare(Object.entries(honest)))).toEqual(new Set(['VERIFIED']));
+    const lie = forge(world, issueReceipt(world.pieces(id, world.record(id)!.ended!)), {
+      record: (record) => ({ ...record, isDrawnEarly: false, lifeMs: 10_000 }),
+    });
+    expect(compare([['certified', receiptCodec.encode(lie)]])).toEqual(['REFUTED job']);
   });
 
   test('order receipts and table histories', () => {
@@ -672,9 +685,11 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     }
     const groups = readFileSync(join(vectors, 'groups.json'), 'utf8');
     writeFileSync(join(folder, 'groups.json'), groups.replace('createdMs\\":5', 'createdMs\\":6'));
+    const certificates = readFileSync(join(vectors, 'certificates.json'), 'utf8');
+    writeFileSync(join(folder, 'certificates.json'), certificates.replace('unproven', 'agreed'));
     const spoiled = run(folder);
     expect(spoiled.status).toBe(1);
-    for (const name of [...names, 'groups'])
+    for (const name of [...names, 'groups', 'certificates'])
       expect(spoiled.stdout).toMatch(new RegExp(`^${name}`, 'm'));
   });
 });

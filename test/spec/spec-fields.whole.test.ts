@@ -12,9 +12,11 @@ import { hash, uint64 } from '../../protocol/crypto/hash.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { keyShape, methodsShape, tagShape } from '../../protocol/machine/value.ts';
 import { projectFiles } from '../support/project-files.ts';
+import { sevenTypes } from '../support/spec/certificate-cases.ts';
 import { machineTypes } from '../support/spec/machine-cases.ts';
 import { sixTypes, tableTypes, trieTypes } from '../support/spec/table-cases.ts';
 import { fourTypes, wireTypes } from '../support/spec/wire-cases.ts';
+import { withoutTags } from '../support/spec/wire-of-form.ts';
 
 type Step = string | number;
 
@@ -42,7 +44,7 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'table failure': ['transition', 'outcome', 'failure'],
   'waiting order': ['group log in rules 6', 'orders', 0],
   'ended order': ['order in rules 6'],
-  terms: ['group log in rules 6', 'terms'],
+  terms: ['group log in rules 7', 'terms'],
   result: ['group result in rules 6', 'results', 0],
   signer: ['block item in rules 4', 'signers', 0],
 };
@@ -51,6 +53,7 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
 const added: Readonly<Record<string, number>> = {
   'header in rules 4': 13,
   'job record in rules 4': 21,
+  'job record in rules 7': 26,
 };
 
 type Row = { readonly name: string; readonly values: string };
@@ -86,9 +89,14 @@ function find(type: string): Found {
     ...tableTypes,
     ...trieTypes,
     ...sixTypes,
+    ...sevenTypes,
   ].find((one) => one.name === name)!;
+  const encodedFields = (from: unknown): Fields => withoutTags(from, codec.shape) as Fields;
   const read = (from: unknown): Fields | null =>
-    way.reduce<Fields | null>((at, step) => (at?.[step] ?? null) as Fields | null, from as Fields);
+    way.reduce<Fields | null>(
+      (at, step) => (at?.[step] ?? null) as Fields | null,
+      encodedFields(from),
+    );
   // The table for one variant of a union is named after that variant.
   const kind = /^(applied|failed|ended) /.exec(type)?.[1];
   const all = Array.from({ length: 256 }, (_, index) => value(index)).filter(
@@ -104,7 +112,7 @@ function find(type: string): Found {
   const sample = codec.encode(samples.find(isFull) ?? samples[0]);
   const whole = dagCbor.decode<Wire>(sample);
   const path: number[] = [];
-  let [at, wire] = [codec.decode(sample) as Fields, whole as readonly Wire[]];
+  let [at, wire] = [encodedFields(codec.decode(sample)), whole as readonly Wire[]];
   for (const step of way) {
     const names = Object.keys(at);
     // A union is encoded as its kind followed by a struct of the other fields.
@@ -202,6 +210,7 @@ test('every struct that another implementation must read has a table', () => {
     'job record',
     'lane',
     'hidden lane',
+    'certified lane',
     'epoch',
     'lane claim',
     'log entry',

@@ -1,12 +1,14 @@
-"""Computes the vectors of time jumps, orders and groups from the JSON that their files give."""
+"""Computes the vectors of time jumps, orders, groups and certificates from their JSON."""
 from collections.abc import Callable
+from functools import cache
 from types import SimpleNamespace
 from typing import Any
 
 from . import orders
+from .certified import CertifiedLane, early_draws
 from .jumps import Clock, is_reachable, scan, timer_index
 from .owners import decision_id, settings_id
-from .proofs import blob_cid, map_root, uint64
+from .proofs import blob_cid, dev_seat, map_root, uint64
 from .values import Refused, encode, plain, types
 
 Fields = dict[str, Any]
@@ -79,14 +81,15 @@ def sweeps(table: str, writers: list[Fields], otherKeys: int, times: list[int]) 
 
 
 def log_of(terms: Fields, group: list[Fields], outcomes: list[list[str]]) -> bytes:
-    """Z67, Z138, for orders of transactions."""
+    """Z67, Z138, CT16, for orders of transactions."""
     def wire(fields: Fields, names: str) -> list[Any]:
         return [raw(fields[name]) if type(fields[name]) is str else fields[name]
                 for name in names.split()]
 
     log: list[Any] = [
         [*wire(terms, 'table root version timeMs rate price room format patch'),
-         [raw(owner) for owner in terms['owners']], terms['createdMs']],
+         [raw(owner) for owner in terms['owners']], terms['createdMs'],
+         *([terms['rules']] if 'rules' in terms else [])],
         [[*wire(order, 'writer tag lines fuel rounds program expected budget fuelMax'), 0]
          for order in group]]
     if outcomes:
@@ -109,6 +112,24 @@ def commits_to_outcomes(given: Fields, gives: Fields) -> bool:
     return plain({'cid': blob_cid(log), 'bytes': len(log)}) == gives['result']['log']
 
 
+def with_bytes(fields: Fields) -> Fields:
+    return {name: raw(one) if type(one) is str else one for name, one in fields.items()}
+
+
+@cache
+def dev_key(seat: int) -> bytes:
+    return dev_seat(seat)[0]
+
+
+def certified(name: str, lane: Fields, proposer: int, certificate: str) -> Fields | str:
+    keys = [dev_key(seat) for seat in range(len(lane['order']))]
+    try:
+        return CertifiedLane(**with_bytes(lane), skippedViews=0, keys=keys).closed_by(
+            types['signed statement'].read(raw(certificate)), proposer)
+    except Refused as code:
+        return str(code)
+
+
 LEDGER_FUNCTIONS: dict[str, dict[str, Callable[..., object]]] = {
     'time': {
         'blocks': blocks,
@@ -117,6 +138,12 @@ LEDGER_FUNCTIONS: dict[str, dict[str, Callable[..., object]]] = {
             SimpleNamespace(**{**genesis, 'parameters': SimpleNamespace(**genesis['parameters'])})),
         'scans': scans,
         'timers': timers,
+    },
+    'certificates': {
+        'earlyDraws': lambda network, seats, commitWindowMs, block, tasks: early_draws(
+            raw(network), seats, commitWindowMs, SimpleNamespace(**with_bytes(block)),
+            [SimpleNamespace(**task, items=task['subtasks']) for task in tasks]),
+        'certificate': certified,
     },
     'orders': {
         'tag': lambda id, attempt: orders.attempt_tag(id, attempt),

@@ -211,7 +211,7 @@ item_count, subtask_count = uint(2**20, 1), uint(2**16, 1)
 path = many(digest, 54)
 share = word('max', '1/20', '1/10', '1/5')
 adversary = word('max', '1/20', '1/10', '1/5', 'quorum')
-statement_kind = word('commit', 'abstain', 'reveal', 'open', 'name', 'publish')
+statement_kind = word('commit', 'abstain', 'reveal', 'open', 'name', 'publish', 'vote', 'certify')
 outcome = word('open', 'accepted', 'contradiction', 'abstained', 'expired')
 abstention = word('timeout', 'killed', 'host-oom', 'unavailable', 'inadmissible', 'lawless')
 item_failures = ('trap', 'bad-value', 'out-of-fuel', 'too-deep')
@@ -234,6 +234,12 @@ opening = struct(
     valueHash=maybe(digest), committed=item_count, rootA=digest, itemPath=path,
     rootB=maybe(digest), subtaskValueHash=maybe(digest), workPath=path)
 about = dict(seat=seat, job=digest, lane=uint(65_535), wave=uint(64), drawId=digest)
+about_task = {**about, 'wave': uint(0), 'base': height}
+named, signer = dict(name=digest, proof=digest), dict(seat=seat, signature=signature)
+certified_result = union(
+    claim=struct(claim=claim, value=maybe(data(49_152, 0)), voters=many(struct(**signer), 4_096, 1),
+                 dissents=many(struct(**signer, **named), 8)),
+    abstain=struct(voters=many(struct(**signer, class_=abstention), 4_096, 1)))
 statement = union(
     commit=struct(**about, digest=digest),
     abstain=struct(**about, class_=abstention),
@@ -241,7 +247,10 @@ statement = union(
                   value=maybe(data(1_024, 0))),
     open=struct(**about, openings=many(opening, 4)),
     name=struct(**about, salt=digest, name=digest, proof=digest),
-    publish=struct(**about, claim=claim, value=maybe(data(1_024, 0))))
+    publish=struct(**about, claim=claim, value=maybe(data(1_024, 0))),
+    vote=struct(**about_task,
+                answer=union(claim=struct(**named), abstain=struct(class_=abstention))),
+    certify=struct(**about_task, result=certified_result))
 signed_statement = struct(statement=statement, signature=signature)
 
 wave = struct(
@@ -265,6 +274,13 @@ hidden_lane = struct(
     outcome=outcome, accepted=maybe(uint(16_384)), closed=maybe(height),
     waves=many(hidden_wave, 65), slots=many(hidden_slot, 16_384), names=many(digest, 16_384),
     published=many(struct(name=uint(16_384), claim=claim), 16_384), log=many(log_entry, 65_536))
+certified_slot = struct(
+    seat=seat, verdict=word('agreed', 'dissenting', 'unproven', 'abstaining', 'passed-over'),
+    isPaid=flag)
+certified_lane = struct(
+    outcome=word('open', 'accepted', 'abstained', 'expired'), base=height, drawId=digest,
+    dueMs=time, overdue=maybe(height), closed=maybe(height), claim=maybe(claim),
+    abstained=maybe(abstention), slots=many(certified_slot, 4_096), log=many(log_entry, 1))
 leaf = struct(
     subtask=uint(65_536),
     result=union(ok=struct(valueHash=digest),
@@ -354,13 +370,14 @@ closed_lane = struct(
     logRoot=digest, logSize=uint(2**32))
 record = extended(dict(
     state=word('ordered', 'running', 'settled', 'failed', 'expired', 'voided'), reason=text(64),
-    submitter=key, items=item_count, subtasks=subtask_count, lossExponent=uint(15, 1),
+    submitter=key, items=item_count, subtasks=subtask_count, lossExponent=uint(33, 1),
     adversary=adversary, slowItemMs=uint(10_000), waves=uint(64, 1), fuelItem=fuel, fee=tokens,
     escrow=tokens, includedHeight=height, parentView=view, anchorView=view, anchorHeight=height,
     plan=maybe(plan), lanes=many(closed_lane, 4_096), ended=maybe(height)),
-    dict(tier=word('none', 'exact', 'proved', 'rational'), spare=uint(16)),
+    dict(tier=word('none', 'exact', 'proved', 'rational', 'ledger'), spare=uint(16)),
     dict(rules=uint(255, 4), beacon=maybe(digest), fuelCombine=fuel, fuelFold=fuel,
-         fuelProgram=fuel))
+         fuelProgram=fuel),
+    dict(isDrawnEarly=flag, lifeMs=time))
 
 map_proof = struct(
     bitmap=data(32, 0), siblings=many(digest, 256),
@@ -448,7 +465,8 @@ patch_name = dict(patch=maybe(cid))
 group_terms = extended(
     dict(table=key, root=cid, version=count, timeMs=time, rate=tokens, price=tokens,
          room=uint(2**52)),
-    dict(format=uint(2, 1), **patch_name), dict(owners=many(key, 16, 1), createdMs=time))
+    dict(format=uint(2, 1), **patch_name), dict(owners=many(key, 16, 1), createdMs=time),
+    dict(rules=uint(255, 7)))
 group_log = extended(dict(terms=group_terms, orders=many(waiting_order, 256, 1)),
                      dict(outcomes=many(data(2**22, 0), 256, 1)))
 order_result = extended(dict(
@@ -550,6 +568,7 @@ types = {
     'log entry': Type(log_entry, 128),
     'lane': Type(lane, 2**23, 2**20),
     'hidden lane': Type(hidden_lane, 2**23, 2**20),
+    'certified lane': Type(certified_lane, 65_536),
     'lane leaf': Type(leaf, 64),
     'vote': vote_type,
     'certificate': certificate_type,

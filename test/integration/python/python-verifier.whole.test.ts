@@ -126,6 +126,11 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
     expect(new Set(await compare(trusting))).toEqual(new Set([0, 5]));
   });
 
+  test('verifies the proofs of a network with rules 7', async () => {
+    const files = Object.entries(partScene(7).honest);
+    expect(new Set(await compare(withTrust(files)))).toEqual(new Set([0]));
+  });
+
   test('agrees on altered copies of the released proofs', async () => {
     const copies = proofs().flatMap(({ name, bytes }) => [
       ...damaged([name, bytes], 12),

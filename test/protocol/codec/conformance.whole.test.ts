@@ -18,6 +18,7 @@ import { directCodec } from '../../../protocol/replica/routes.ts';
 import { projectFiles } from '../../support/project-files.ts';
 import { addressTypes } from '../../support/spec/address-cases.ts';
 import { attestTypes } from '../../support/spec/attest-cases.ts';
+import { sevenTypes } from '../../support/spec/certificate-cases.ts';
 import { replicationTypes } from '../../support/spec/collection-cases.ts';
 import { machineTypes } from '../../support/spec/machine-cases.ts';
 import { snapshotTypes } from '../../support/spec/snapshot-cases.ts';
@@ -92,6 +93,7 @@ const wireTypes = [
   trieStatementType,
   ...sixTypes,
   sixStatementType,
+  ...sevenTypes,
 ];
 const caseCount = 1_024;
 const root = fileURLToPath(new URL('../../..', import.meta.url));

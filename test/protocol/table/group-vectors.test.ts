@@ -39,5 +39,11 @@ test('their outcomes are those of the specification', () => {
     [['["out-of-fuel","out-of-fuel"]']],
     [['["invalid","a read asks for neither a key nor an allowed range"]']],
     [[`["invalid","${invalidOutput}"]`]],
+    [
+      [
+        `["done",{"createdMs":5,"key":"k","message":0,"owners":["${owner}"],"rules":7,` +
+          `"separator":"/","table":"${table}","timeMs":1800000000000,"writer":"${writer}"}]`,
+      ],
+    ],
   ]);
 });

@@ -58,7 +58,7 @@ export function groupOf(name: string, program: Uint8Array, cases: readonly Order
   return { name, program, separator, rows, terms, orders };
 }
 
-type Group = ReturnType<typeof groupOf>;
+type Group = Omit<ReturnType<typeof groupOf>, 'terms'> & { readonly terms: TransactionTerms };
 
 function run({ program, separator, rows, terms, orders }: Group) {
   const host = new TableHost();
@@ -85,7 +85,8 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
   const twice = { lines: [line, line] };
   const { fuel } = run(groupOf('', wrapping, [twice])).result.results[0]!;
   const ranging = ['["p/","p/2",9]', '["p/","p/",2]', '["p/", "p/", 2.0]'];
-  const cases = [
+  const told = groupOf('the input under rules 7', echo);
+  const cases: readonly Group[] = [
     groupOf('the input', echo, [{ lines: ['[ "k\\u00e9", {"b":1.0,"a":2,"b":-0} ]'] }]),
     groupOf('messages and orders see earlier writes', wrapping, [twice, ...once]),
     groupOf('an order that lacks one unit, and one that has just enough', wrapping, [
@@ -104,6 +105,7 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
     groupOf('a read before an endless loop', answeringProgram(['"a"'], '<$\n', op.loopForever)),
     groupOf('a read before an invalid request', answeringProgram(['"a"', '["p","p",1]'], '<$\n')),
     groupOf('a write before a refusal', answeringProgram(['"p/1"'], '=["a",2]\n!$\n')),
+    { ...told, terms: { ...told.terms, rules: 7 } },
   ];
   const stored = cases.map(storedFields);
   return {
@@ -114,7 +116,8 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
 }
 
 /** Vectors have only what is encoded, and so no tags. */
-function storedFields({ terms: { allows: _, rules: _rules, ...terms }, orders, ...group }: Group) {
+function storedFields({ terms: { allows: _, rules, ...always }, orders, ...group }: Group) {
+  const terms = { ...always, ...(rules !== null && { rules }) };
   return { ...group, terms, orders: orders.map(({ size: _size, ...order }) => order) };
 }
 

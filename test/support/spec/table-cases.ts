@@ -18,7 +18,11 @@ import {
 } from '../../../protocol/receipt/table/proof.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { orderOf } from '../../../protocol/table/encoding/change.ts';
-import { groupLogCodec, groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
+import {
+  type GroupLog,
+  groupLogCodec,
+  groupResultCodec,
+} from '../../../protocol/table/encoding/orders.ts';
 import { type Gathered, gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
 import {
   partChangesCodec,
@@ -355,6 +359,23 @@ const largeFields = (d: Draw) => ({
   fuelMax: BigInt(d.int(2 ** 33, 1)),
   ...(d.flag() && { entry: 'transact' as const }),
 });
+
+function largeLog(d: Draw) {
+  const terms = { ...groupTerms(d), allows: 'large', format: 1, ...patchName(d) } as const;
+  const orders = d.many(2, () => orderOf(d.digest(), { ...orderFields(d), ...largeFields(d) }), 1);
+  return { terms, orders };
+}
+
+export function transactionLog(d: Draw, rules: number | null): GroupLog {
+  const { terms, orders } = largeLog(d);
+  const told = { owners: control(d).owners, createdMs: count(d), rules };
+  return {
+    terms: { ...terms, allows: 'transactions', format: 2, ...told },
+    orders,
+    outcomes: orders.map(() => d.bytes(d.below(20))),
+  };
+}
+
 const transactionThat = (does: string, drawChange: typeof change): WireType =>
   wireType(signedTransactionCodec, transactionWith(drawChange), `signed transaction that ${does}`);
 
@@ -402,32 +423,7 @@ export const sixTypes: readonly WireType[] = [
     ...refusals(d),
     ...patchName(d),
   })),
-  inSix(groupLogCodec, (d) => {
-    const isTrie = d.flag();
-    const terms = {
-      ...groupTerms(d),
-      allows: 'large',
-      format: isTrie ? 2 : 1,
-      ...patchName(d),
-    } as const;
-    const orders = d.many(
-      2,
-      () => orderOf(d.digest(), { ...orderFields(d), ...largeFields(d) }),
-      1,
-    );
-    if (!isTrie) return { terms, orders };
-    return {
-      terms: {
-        ...terms,
-        allows: 'transactions' as const,
-        rules: null,
-        owners: control(d).owners,
-        createdMs: count(d),
-      },
-      orders,
-      outcomes: orders.map(() => d.bytes(d.below(20))),
-    };
-  }),
+  inSix(groupLogCodec, (d) => (d.flag() ? transactionLog(d, null) : largeLog(d))),
   inSix(groupResultCodec, (d) => ({
     format: 2 as const,
     ...trieSize(d),

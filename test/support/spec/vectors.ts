@@ -57,6 +57,8 @@ import { devWorld } from '../ledger/world.ts';
 import { conservationCases, conservationVector } from '../machines/conservation-cases.ts';
 import { scene } from '../receipt/scene.ts';
 import { TableHost } from '../tables/model.ts';
+import { sevenTypes } from './certificate-cases.ts';
+import { certificateVectors } from './certificate-vectors.ts';
 import { orderVectors } from './order-vectors.ts';
 import { elementSum, exchangeCases, exchangeVector } from './stage-cases.ts';
 import { sixStatementType } from './statement-types.ts';
@@ -76,7 +78,7 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
 function typeVectors(): Readonly<Record<string, Json>> {
   const ofNodes = ['order outcomes', 'trie queries', 'lane proof'];
   const six = [...trieTypes, ...sixTypes, sixStatementType];
-  const all = [...wireTypes, ...fourTypes, ...provedTableTypes, ...six];
+  const all = [...wireTypes, ...fourTypes, ...provedTableTypes, ...six, ...sevenTypes];
   const published = all.filter(({ name }) => !ofNodes.includes(name));
   const samples = published.map(({ name, codec, value }) => {
     const kinds = new Map<string, Json>();
@@ -563,6 +565,7 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     trie: trieVectors(),
     time: timeVectors(),
     orders: orderVectors(),
+    certificates: certificateVectors(),
     machine: machineVectors(),
     stages: stageVectors(),
   };

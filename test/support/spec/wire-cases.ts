@@ -156,7 +156,7 @@ export const job = (d: Draw): Job => ({
 });
 const signedJob = (d: Draw): SignedJob => ({ job: job(d), signature: d.bytes(64) });
 
-const claim = (d: Draw) => ({
+export const claim = (d: Draw) => ({
   laneRoot: d.digest(),
   valueCid: d.maybe(() => d.bytes(36)),
   mapFuel: d.big(fuel),
@@ -507,7 +507,12 @@ const inFour = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
   wireType(codec, make, `${codec.name} in rules 4`);
 export const inSix = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
   wireType(codec, make, `${codec.name} in rules 6`);
-const signer = (d: Draw) => ({ seat: d.int(seat), signature: d.bytes(64) });
+export const signer = (d: Draw) => ({ seat: d.int(seat), signature: d.bytes(64) });
+export const recordInFour = (d: Draw) => ({
+  ...{ ...record(d), tier: d.pick(tiers), spare: d.int(16), rules: d.int(255, 4) },
+  ...{ beacon: d.maybe(() => d.digest()), fuelCombine: d.big(fuel), fuelFold: d.big(fuel) },
+  fuelProgram: d.big(fuel),
+});
 
 /** The types that version 4 adds, and its new forms of the types above. */
 export const fourTypes: readonly WireType[] = [
@@ -523,11 +528,7 @@ export const fourTypes: readonly WireType[] = [
     ...{ admits: true, tableBytes: d.int(2 ** 50) },
   })),
   inFour(jobCodec, (d) => ({ ...job(d), programBytes: d.int(2 ** 25, 1) })),
-  inFour(recordCodec, (d) => ({
-    ...{ ...record(d), tier: d.pick(tiers), spare: d.int(16), rules: d.int(255, 4) },
-    ...{ beacon: d.maybe(() => d.digest()), fuelCombine: d.big(fuel), fuelFold: d.big(fuel) },
-    fuelProgram: d.big(fuel),
-  })),
+  inFour(recordCodec, recordInFour),
   inFour(signedTransactionCodec, (d) => {
     const { transaction, signature } = signedTransaction(d);
     const added: readonly Action[] = [

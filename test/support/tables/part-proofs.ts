@@ -148,8 +148,8 @@ export function outcomeCases(): Cases<OutcomeInclusion & { root: Uint8Array; siz
 }
 
 /** One group makes version 1: an order of four transactions, one that fails, and one for `step`. */
-export function partScene() {
-  const world = new TableWorld(4, 1, { version: 6 }, devWorld(4).keys);
+export function partScene(version = 6) {
+  const world = new TableWorld(4, 1, { version }, devWorld(4).keys);
   const table = world.create({ separator: '/' });
   const empty = world.host.tries.get(world.head(table).root)!;
   const lines = [

@@ -30,8 +30,8 @@ import { bankId, TableWorld } from './world.ts';
  * Record 0 is an edit, 1 a batch, 2 the conversion, 3 a group and 4 a large order that ran alone. Each
  * makes the version after its number.
  */
-export function trieScene() {
-  const world = new TableWorld(4, 1, { version: 6 }, devWorld(4).keys);
+export function trieScene(version = 6) {
+  const world = new TableWorld(4, 1, { version }, devWorld(4).keys);
   const table = world.create();
   world.apply(table, [['a', { cents: 70, seen: 0 }]], { isEdit: true });
   world.apply(table, [['a', { cents: 20, to: 'b' }]]);
