@@ -112,7 +112,8 @@ function find(type: string): Found {
   const sample = codec.encode(samples.find(isFull) ?? samples[0]);
   const whole = dagCbor.decode<Wire>(sample);
   const path: number[] = [];
-  let [at, wire] = [encodedFields(codec.decode(sample)), whole as readonly Wire[]];
+  let at = encodedFields(codec.decode(sample));
+  let wire = whole as readonly Wire[];
   for (const step of way) {
     const names = Object.keys(at);
     // A union is encoded as its kind followed by a struct of the other fields.

@@ -509,8 +509,13 @@ export const inSix = <T>(codec: Codec<T>, make: (d: Draw) => T): WireType =>
   wireType(codec, make, `${codec.name} in rules 6`);
 export const signer = (d: Draw) => ({ seat: d.int(seat), signature: d.bytes(64) });
 export const recordInFour = (d: Draw) => ({
-  ...{ ...record(d), tier: d.pick(tiers), spare: d.int(16), rules: d.int(255, 4) },
-  ...{ beacon: d.maybe(() => d.digest()), fuelCombine: d.big(fuel), fuelFold: d.big(fuel) },
+  ...record(d),
+  tier: d.pick(tiers),
+  spare: d.int(16),
+  rules: d.int(255, 4),
+  beacon: d.maybe(() => d.digest()),
+  fuelCombine: d.big(fuel),
+  fuelFold: d.big(fuel),
   fuelProgram: d.big(fuel),
 });
 
