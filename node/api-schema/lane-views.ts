@@ -11,7 +11,7 @@ export const transitionJobCountMax = 1 + 2 * roundCountMax;
 
 const drawnSchema = z.object({
   validator: z.number().int().min(0),
-  /** Only an open lane has the first two. */
+  /** Only an open lane has the first two. `passed-over` needs rules 7. */
   status: z.enum([
     'working',
     'answered',

@@ -14,7 +14,6 @@ const signs: Readonly<Record<SeatVerdict, readonly [sign: string, meaning: strin
   unproven: ['≠', 'repeated the result without proof of computing it'],
   unopened: ['?', 'did not show its work when asked'],
   silent: ['…', 'did not answer in time'],
-  'passed-over': ['…', 'was passed over'],
   abstaining: ['–', 'declined the job'],
   agreed: ['✓', 'agreed'],
 };

@@ -21,6 +21,7 @@ const fetchMsMax = 60_000;
 const statusColumns: Readonly<Record<string, readonly DrawnStatus[]>> = {
   'signed by': ['agreed'],
   outvoted: ['dissenting'],
+  'passed over': ['passed-over'],
   silent: ['silent', 'unopened'],
   declined: ['abstaining'],
   invalid: ['equivocating', 'unproven'],

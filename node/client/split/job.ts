@@ -74,6 +74,12 @@ function signedNames(log: ProvedLanes['lanes'][number]['log']): ReadonlyMap<stri
     if (statement.kind === 'name') names.set(`${seat}/${wave}`, hex(statement.name));
     if (statement.kind === 'reveal')
       names.set(`${seat}/${wave}`, hex(claimName(job, lane, statement.claim)));
+    if (statement.kind === 'certify' && statement.result.kind === 'claim') {
+      const { claim, voters, dissents } = statement.result;
+      const accepted = hex(claimName(job, lane, claim));
+      for (const voter of voters) names.set(`${voter.seat}/${wave}`, accepted);
+      for (const dissent of dissents) names.set(`${dissent.seat}/${wave}`, hex(dissent.name));
+    }
   }
   return names;
 }

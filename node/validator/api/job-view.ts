@@ -3,6 +3,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { itemCount, type SignedJob } from '../../../protocol/job/job.ts';
 import { laneItemCount } from '../../../protocol/job/split.ts';
+import { laneKindOf } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { formatRatio, one, type Ratio } from '../../../protocol/ratio.ts';
@@ -313,7 +314,11 @@ function waitText(wait: Wait, job: ProvisionalJob, chainMs: number): string {
   const where = `in ${lanes.length === 1 ? 'lane' : 'lanes'} ${lanesText(lanes)}`;
   if (phase === 'drawing')
     return `the draw of more seats ${where}, by the beacon of the next block`;
-  return `${phaseText(wait)} ${where}${untilText(untilMs, job, chainMs)}`;
+  const awaited =
+    laneKindOf(job.record) === 'certified'
+      ? `votes of ${seatsText(wait.awaited)} (or of others that take over)`
+      : phaseText(wait);
+  return `${awaited} ${where}${untilText(untilMs, job, chainMs)}`;
 }
 
 function lanesText(lanes: readonly number[]): string {

@@ -1,7 +1,7 @@
 /** The routes that show how a job or a transition was divided among validators. */
 
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import type { NetworkParameters } from '../../../protocol/ledger/genesis.ts';
+import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableTaskOf } from '../../../protocol/ledger/tasks/store.ts';
 import { type DrawnStatus, type JobLanesView, stepOfTask } from '../../api-schema/lane-views.ts';
@@ -30,7 +30,6 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
       const record = cursor.job(id) ?? (await node.endedRecord(id));
       if (record === null) throw unknownJob(node, params.id);
       const indexed = await node.tableJob(id);
-      const { parameters } = node.rules.genesis;
       return json({
         state: record.state,
         parts: record.subtasks,
@@ -39,7 +38,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
           version: indexed.version,
           step: stepOfTask(tableTaskOf(indexed.proved.task)!),
         },
-        lanes: observeRunningLanes(cursor, id, record).map((lane) => laneView(lane, parameters)),
+        lanes: observeRunningLanes(cursor, id, record).map((lane) => laneView(lane, node.rules)),
       });
     }),
     route(routes.jobLaneProof, ({ params }) =>
@@ -59,28 +58,26 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
   ];
 }
 
-function laneView(
-  lane: ObservedLane,
-  parameters: NetworkParameters,
-): JobLanesView['lanes'][number] {
-  const verdicts = lane.verdicts(parameters);
+function laneView(lane: ObservedLane, rules: LedgerRules): JobLanesView['lanes'][number] {
+  const verdicts = lane.verdicts(rules.genesis.parameters);
   const result = lane.acceptedClaim?.valueCid ?? null;
-  return {
-    result: result && cidView(result),
-    drawn: lane.state.slots.map((slot, at) => {
-      const verdict = verdicts[at]!;
-      const isDecided =
-        lane.acceptedClaim !== null || (verdict === 'silent' && lane.isOverdue(slot));
-      return {
-        validator: slot.seat,
-        status: isDecided ? verdict : openStatus(verdict, slot.commit),
-      };
-    }),
-  };
+  const named = lane.state.slots.map((slot, at) => {
+    const verdict = verdicts[at]!;
+    const isDecided = lane.acceptedClaim !== null || (verdict === 'silent' && lane.isOverdue(slot));
+    return {
+      validator: slot.seat,
+      status: isDecided ? verdict : openStatus(verdict, slot.commit),
+    };
+  });
+  const expected = (lane.firstSeats?.(rules) ?? []).map((validator) => ({
+    validator,
+    status: 'working' as const,
+  }));
+  return { result: result && cidView(result), drawn: [...named, ...expected] };
 }
 
 /** Until a result is accepted, nobody has agreed with it or been outvoted. */
 function openStatus(verdict: DrawnStatus, commit: Uint8Array | null): DrawnStatus {
-  if (verdict === 'abstaining' || verdict === 'equivocating') return verdict;
+  if (['abstaining', 'equivocating', 'passed-over'].includes(verdict)) return verdict;
   return commit === null ? 'working' : 'answered';
 }

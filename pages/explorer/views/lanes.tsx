@@ -25,8 +25,8 @@ const statusTexts: Readonly<Record<DrawnStatus, string>> = {
   equivocating: 'signed conflicting messages',
   unproven: 'gave no proof of computing it',
   unopened: 'did not show its work',
-  silent: 'silent',
   'passed-over': 'passed over',
+  silent: 'silent',
   abstaining: 'declined',
 };
 

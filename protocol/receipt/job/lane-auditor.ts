@@ -49,17 +49,17 @@ export type ReplayInput = {
 };
 
 /** What a drawn seat did in a wave. */
-export type SeatVerdict = LegacySlotVerdict | SlotVerdict | CertifiedVerdict;
+export type SeatVerdict = LegacySlotVerdict | SlotVerdict;
 
 /** A replayed lane, in a form that is independent of the network's version. */
-export type ReplayedLane = {
+export type ReplayedLane<Verdict = SeatVerdict | CertifiedVerdict> = {
   readonly closed: ClosedLane;
   readonly waves: readonly { readonly skippedViews: number; readonly reopened: boolean }[];
   /** In the public order of the draws. */
   readonly seats: readonly {
     readonly seat: number;
     readonly wave: number;
-    readonly verdict: SeatVerdict;
+    readonly verdict: Verdict;
   }[];
 };
 

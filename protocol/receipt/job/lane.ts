@@ -49,7 +49,7 @@ export function permutations(
 }
 
 /** A lane whose result was checked. */
-export type AuditedLane = ReplayedLane & {
+export type AuditedLane = ReplayedLane<SeatVerdict> & {
   readonly claim: LaneClaim;
   readonly leaves: readonly LaneLeaf[];
   readonly value: Uint8Array | null;
@@ -144,7 +144,12 @@ export function checkLane(
       "the lane's value differs from the one that the validators accepted",
     );
   mark('V36');
-  return holds(laneFacts(state, claim, leaves.length), { ...state, claim, leaves, value });
+  // Only a certificate passes a seat over, and no job that has a receipt has certificates.
+  const seats = state.seats.flatMap(({ seat, wave, verdict }) =>
+    verdict === 'passed-over' ? [] : { seat, wave, verdict },
+  );
+  const audited = { ...state, seats, claim, leaves, value };
+  return holds(laneFacts(audited), audited);
 }
 
 function wrong(line: string, code: string, because: string): CheckOutcome<never> {
@@ -234,18 +239,14 @@ const verdictWords: Readonly<Record<SeatVerdict, string>> = {
   agreed: 'agreed',
   dissenting: 'reported a different result',
   silent: 'did not answer in time',
-  'passed-over': 'took no part in the certificate',
   abstaining: 'declined the job',
   equivocating: 'signed conflicting messages',
   unopened: 'did not provide the requested samples',
   unproven: 'repeated the result without proof of computing it',
 };
 
-function laneFacts(
-  { seats, waves, closed }: ReplayedLane,
-  { mapFuel }: LaneClaim,
-  leafCount: number,
-): string {
+function laneFacts({ seats, waves, closed, claim: { mapFuel }, leaves }: AuditedLane): string {
+  const leafCount = leaves.length;
   const groups = Object.entries(verdictWords).flatMap(([kind, words]) => {
     const some = seats.filter(({ verdict }) => verdict === kind);
     return some.length === 0

@@ -1,5 +1,7 @@
 /** Describes what each seat has done in a certificate lane, and why it was paid or not. */
 import type { CertifiedLane, CertifiedSlot } from '../../../../protocol/lane/certified/lane.ts';
+import { rulesOfLane } from '../../../../protocol/ledger/job-record.ts';
+import { orderOfLane } from '../../../../protocol/ledger/jobs/draw.ts';
 import { certifiedEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { type DutyStatus, dutyRowOf, type LaneOfJob } from './duty-row.ts';
 import type { LaneObserver, ObservedLane } from './observed-lane.ts';
@@ -20,6 +22,11 @@ function observed(at: LaneOfJob, lane: CertifiedLane): ObservedLane {
   return {
     state: { outcome: lane.outcome, waves, slots },
     acceptedClaim: lane.claim,
+    firstSeats: ({ network, genesis }) => {
+      if (lane.outcome !== 'open') return [];
+      const { perLane } = rulesOfLane(at.id, at.record, genesis.parameters, at.number);
+      return orderOfLane(at.record, at.number, network).slice(0, perLane);
+    },
     verdicts: () => slots.map(({ verdict }) => verdict),
     isOverdue: () => false,
     paidSlots: () => slots.filter(({ isPaid }) => isPaid),
@@ -31,7 +38,7 @@ function observed(at: LaneOfJob, lane: CertifiedLane): ObservedLane {
             { ...at, lane: { waves, closed: lane.closed }, paid },
             slot,
             statusOf(lane, slot),
-            null,
+            slot.isPaid && at.record.fee === 0n ? 'what the orders pay is not listed here' : null,
           ),
         ),
   };

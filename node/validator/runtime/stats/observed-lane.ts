@@ -1,11 +1,12 @@
 /**
  * A lane of any kind, as a node's statistics and its API see it.
  *
- * `duty-outcome.ts` describes today's lanes, and `legacy/duty-outcome.ts` those of rules 1.
- * `lane-kinds.ts` chooses between them.
+ * `duty-outcome.ts` describes hidden lanes, `certified-outcome.ts` certificate lanes, and
+ * `legacy/duty-outcome.ts` the lanes of rules 1. `lane-kinds.ts` chooses between them.
  */
 import type { LaneClaim } from '../../../../protocol/job/statement.ts';
 import type { LaneState, Slot } from '../../../../protocol/lane/lane.ts';
+import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import type { NetworkParameters } from '../../../../protocol/ledger/genesis.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import type { StateCursor } from '../../../../protocol/ledger/state.ts';
@@ -21,12 +22,14 @@ export type LaneObserver = {
 export type ObservedSlot = Pick<Slot, 'seat' | 'wave' | 'commit'>;
 
 export type ObservedLane = {
-  /** The same object for as long as the lane is unchanged. */
+  /** If this is the same object as before, the lane is unchanged. */
   readonly state: Pick<LaneState, 'outcome'> & {
     readonly waves: readonly unknown[];
     readonly slots: readonly ObservedSlot[];
   };
   readonly acceptedClaim: LaneClaim | null;
+  /** The seats that should be running, for an open lane that has no slots yet. */
+  readonly firstSeats?: (rules: LedgerRules) => readonly number[];
   /** What each slot has done, compared with the accepted claim. */
   readonly verdicts: (parameters: NetworkParameters) => readonly DrawnStatus[];
   /** Whether the lane has given up waiting for a slot, although it may still be open. */

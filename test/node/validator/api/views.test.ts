@@ -324,7 +324,7 @@ describe('state keys', () => {
       }
     const hiddenTags = ['due', 'undrawn', 'drawn', 'leaving'];
     const epochTags = ['epoch', 'seats', 'members', 'heard', 'changes', 'bonds', 'sets'];
-    const laterTags = ['charge', 'duePage', 'duePages', 'skipped'];
+    const laterTags = ['certified', 'charge', 'duePage', 'duePages', 'skipped'];
     expect([...tags, ...hiddenTags, ...epochTags, ...laterTags].sort()).toEqual(
       Object.keys(stateKeys).sort(),
     );
