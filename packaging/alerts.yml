@@ -23,6 +23,20 @@ groups:
         for: 15m
         annotations:
           summary: A validator is offline. `anwansi node status` shows which one.
+      # The next three need rules 7. The label seat is own or other.
+      - alert: AnwansiValidatorPassedOver
+        expr: anwansi_validators_passed_over > 0
+        for: 15m
+        annotations:
+          summary: A validator's votes never count in the lanes of tables. `anwansi node doctor` shows which one.
+      - alert: AnwansiValidatorOutvoted
+        expr: increase(anwansi_lane_turns_total{seat="other", outcome="outvoted"}[1h]) > 0
+        annotations:
+          summary: Another validator signed a result that was not accepted. `anwansi node doctor` shows which one.
+      - alert: AnwansiResultDiffers
+        expr: increase(anwansi_results_differing_total[1h]) > 0
+        annotations:
+          summary: This validator's result differs from an accepted one. See `anwansi node doctor`.
       - alert: AnwansiNotSynced
         expr: anwansi_sync_state < 2
         for: 10m

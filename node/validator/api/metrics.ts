@@ -7,6 +7,7 @@ import type { Peer } from '../../api-schema/schemas.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, guardedApp } from './app.ts';
 import type { ApiEvent, ApiLog } from './dependencies.ts';
+import { describeLanes } from './lane-metrics.ts';
 import { countOrders, describeLedger, type LedgerMetricsParts } from './ledger-metrics.ts';
 import type { GuardOptions } from './request-guard.ts';
 import { route } from './route.ts';
@@ -47,6 +48,7 @@ export function createMetrics(parts: MetricsParts): Metrics {
   if (parts.process) collectDefaultMetrics(defaults);
   describeNode(parts, registry);
   describeLedger(parts, registry);
+  describeLanes(parts.node, registry);
   countDamagedPages(parts.node, registry);
   countExcesses(parts, registry);
   for (const { name, help, read } of [...pageMeasures(parts.node), ...parts.measures]) {

@@ -1,4 +1,4 @@
-/** The health checks of a running node: disk, clock, peers, quorum. */
+/** The health checks of a running node: disk, lanes, clock, peers, quorum. */
 
 import { latestReleasedRules } from '../../../protocol/versions.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
@@ -22,6 +22,7 @@ import {
 } from '../api/status-view.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { diskRemedy, freeBytes, freeBytesLow, freeBytesMin } from './disk-space.ts';
+import { laneFindings } from './lane-findings.ts';
 import { reasonCode, reasonText } from './log.ts';
 
 /** How long an object store failure is reported as a finding, in milliseconds. */
@@ -46,6 +47,7 @@ export async function findingsOf(parts: FindingParts): Promise<readonly Finding[
     ...keyFinding(parts),
     ...rulesFinding(parts),
     ...storeFinding(parts),
+    ...laneFindings(parts.node, Date.now()),
     clockFinding(parts),
     peersFinding(parts),
     quorumFinding(parts),

@@ -14,6 +14,7 @@ import {
 } from '../api/status-view.ts';
 import type { NetworkEvent, Unreachable } from '../network/limits.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
+import { differingRemedy, laneFindings } from './lane-findings.ts';
 import { seatLines } from './seat-log.ts';
 
 /** The output of a log: standard error, or a list in tests. */
@@ -169,7 +170,8 @@ export function noticeLines(log: Log, limiter: LogLimiter = seldom()): (notice: 
   const module = 'chain';
   return (notice) => {
     const { kind, ...facts } = notice;
-    const due = limiter(JSON.stringify(notice));
+    // A broken seat differs in every lane, and each of those notices names another job.
+    const due = limiter(kind === 'result-differs' ? kind : JSON.stringify(notice));
     if (due === null) return;
     const fields = { module, ...facts, ...due };
     if (kind === 'job-refused') log.debug(fields, 'job refused');
@@ -177,6 +179,8 @@ export function noticeLines(log: Log, limiter: LogLimiter = seldom()): (notice: 
     else if (notice.kind === 'transaction-refused' && notice.code === 'TABLE_NOT_STORING')
       log.debug(fields, 'storage confirmation no longer needed');
     else if (kind === 'equivocation') log.warn(fields, 'a seat voted twice in one view');
+    else if (kind === 'result-differs')
+      log.warn({ ...fields, remedy: differingRemedy }, 'our result differs from the accepted one');
     else log.warn(fields, kind.replaceAll('-', ' '));
   };
 }
@@ -220,6 +224,21 @@ export function clockLines(log: Log, now: () => number = () => performance.now()
     loggedAtMs = at;
     const remedy = aheadMs === 0 ? {} : { remedy: clockRemedy };
     log.warn({ module, aheadMs, apart: apart.slice(0, 32), ...remedy }, text);
+  };
+}
+
+/** Logs each finding about lanes when it appears, and when it ends. */
+export function laneLines(log: Log, node: Pick<AnwansiNode, 'seat' | 'turns'>): () => void {
+  const module = 'lanes';
+  let logged: readonly string[] = [];
+  return () => {
+    const findings = laneFindings(node, Date.now());
+    const checks = findings.map(({ name }) => name);
+    for (const { name: check, cause, remedy } of findings)
+      if (!logged.includes(check)) log.warn({ module, check, remedy }, cause);
+    for (const check of logged)
+      if (!checks.includes(check)) log.info({ module, check }, 'the warning has ended');
+    logged = checks;
   };
 }
 
@@ -270,6 +289,7 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
   const missing = missingLines(log);
   const clocks = clockLines(log);
   const seat = seatLines(log, node);
+  const lanes = laneLines(log, node);
   const module = 'chain';
   let keyWarnedAt = Number.NEGATIVE_INFINITY;
   let loggedDamage = '';
@@ -302,6 +322,7 @@ export function report({ log, node, peers, unreachable, ended }: ReportParts): (
   const poll = (): void => {
     missing(unreachable());
     seat();
+    lanes();
     const damage = damageWarning(node);
     if (damage !== null && damage.meaning !== loggedDamage) {
       loggedDamage = damage.meaning;

@@ -34,6 +34,7 @@ import type { StoreFailure, StoreTrouble } from './lanes/item-locations.ts';
 import type { MachineLists } from './machines/catalog.ts';
 import type { NodeOutputs } from './outputs.ts';
 import type { ChainLag } from './stats/chain-lag.ts';
+import type { TurnsView } from './stats/lane-turns.ts';
 import type { TransitionCosts } from './stats/transition-costs.ts';
 import type { UplinkMeter } from './uplink.ts';
 
@@ -196,6 +197,8 @@ export type AnwansiNode = {
   readonly dutySummary: () => Promise<DutySummaryView>;
   /** How often seats and programs have dissented. Pass a content id to list only that program. */
   readonly dissent: (program?: string) => DissentView;
+  /** How each seat has done in certificate lanes. */
+  readonly turns: () => TurnsView;
   /** Seats whose votes were received since a given local time, including our own seat. */
   readonly seatsHeardSince: (ms: number) => ReadonlySet<number>;
   /** For each recently heard seat, the milliseconds that its clock is ahead of ours. */

@@ -447,6 +447,7 @@ function derive(
     lists.push(...(options.attest?.changes([before, ...chains]) ?? []));
     lists.push(...chains.flatMap((one, index) => tableJobChanges(one, events[index] ?? [])));
     parts.transitionCosts.follow(events.flat(), ended);
+    parts.turns.count(stretch);
     lists.push(...parts.dissent.count(stretch, blocks));
     if (!hasEpochs(rules))
       return seat === null ? lists : [...lists, ...dutyChanges(stretch, rules, seat)];
@@ -557,7 +558,7 @@ async function noteUnknownVote(parts: Parts, state: ReplicaState, vote: Vote): P
 
 /** Dispatches one effect that the driver does not handle itself. */
 function perform(
-  { network, options, tables }: Parts,
+  { network, options, tables, turns }: Parts,
   duties: Duties,
   ask: Ask,
   effect: Exclude<Effect, { kind: 'send' }>,
@@ -579,6 +580,8 @@ function perform(
       duties.forget(effect.key);
       return;
     case 'notice':
+      if (effect.notice.kind === 'result-differs')
+        turns.noteDiffering(effect.notice.job, Date.now());
       options.log?.(effect.notice);
       return;
     case 'finalize': // Watchers are notified by the caller, which knows the previous chain.

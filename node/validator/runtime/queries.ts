@@ -108,6 +108,7 @@ export function nodeApi(
     storeFailures: parts.places.failures,
     storeTrouble: parts.places.lastTrouble,
     dissent: (program) => parts.dissent.view(driver.state().rules.ledger.seats, program),
+    turns: () => parts.turns.view(driver.state().rules.ledger.seats),
     machines: parts.machines,
     adminChanges: parts.adminLog.read,
     transitionCost: parts.transitionCosts.of,

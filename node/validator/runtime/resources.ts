@@ -50,6 +50,7 @@ import type {
 import { type FaultName, faultyNetwork } from './simulated-faults.ts';
 import { createSeatClocks, type SeatClocks } from './stats/clocks.ts';
 import { createDissentCounter, type DissentCounter } from './stats/dissent.ts';
+import { createTurnCounter, type TurnCounter } from './stats/lane-turns.ts';
 import { createTransitionCosts, type TransitionCosts } from './stats/transition-costs.ts';
 import { createTransactionBook, type TransactionTracker } from './transactions.ts';
 
@@ -161,6 +162,7 @@ export type Parts = {
   readonly secondEnds: KeptSecondEnd[];
   readonly machines: MachineIndex;
   readonly dissent: DissentCounter;
+  readonly turns: TurnCounter;
   readonly adminLog: AdminLog;
   readonly transitionCosts: TransitionCosts;
   readonly programs: KeptPrograms;
@@ -280,6 +282,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     places: jobPlaces(store, network, failed),
     machines: createMachineIndex(programs.replace),
     dissent: createDissentCounter(rules),
+    turns: createTurnCounter(rules, keys?.publicKey ?? null),
     adminLog,
     transitionCosts: createTransitionCosts(),
     pins: jobPins(blobs),

@@ -1,4 +1,4 @@
-// Goal: the alerts about blocks, tables, accounts and mirrors fire when they should, and the dashboard has data.
+// Goal: the alerts about blocks, lanes, tables, accounts and mirrors fire when they should, and the dashboard has data.
 // Method: give promtool a firing and a quiet history for each alert. Then let Prometheus scrape four
 // validator processes and a mirror while a writer works, and run each query of the dashboard.
 // Needs: prometheus
@@ -37,9 +37,29 @@ const writes = (fast: number, slow: number): History => ({
   'anwansi_table_write_seconds_bucket{le="+Inf"}': `0+${fast + slow}`,
 });
 const balance = (values: string): History => ({ 'anwansi_account_tokens{account="a"}': values });
+const passedOver = (seat: string, values: string): History => ({
+  [`anwansi_validators_passed_over{seat="${seat}"}`]: values,
+});
+const turns = (seat: string, outcome: string, values: string): History => ({
+  [`anwansi_lane_turns_total{seat="${seat}",outcome="${outcome}"}`]: values,
+});
 const mirrorUp = 'up{job="anwansi-mirror"}';
 
 const alertCases: Readonly<Record<string, AlertCases>> = {
+  AnwansiValidatorPassedOver: {
+    firing: [passedOver('own', '1+0'), passedOver('other', '0x29 2x30')],
+    // A validator that was restarted votes again within minutes.
+    quiet: [passedOver('own', '0+0'), passedOver('other', '0x49 1x10')],
+  },
+  AnwansiValidatorOutvoted: {
+    firing: [turns('other', 'outvoted', '0x29 1x30')],
+    quiet: [turns('other', 'outvoted', '3+0'), turns('other', 'passed_over', '0+100')],
+  },
+  AnwansiResultDiffers: {
+    firing: [{ anwansi_results_differing_total: '0x29 1x30' }],
+    // A restart sets the counter back.
+    quiet: ['0+0', '5x29 0x30'].map((values) => ({ anwansi_results_differing_total: values })),
+  },
   AnwansiTableSpaceLow: {
     firing: [space('89+0', '10+0'), space('NaN', '91+0')],
     quiet: [space('90+0', '90+0'), space('Inf', '10+0'), space('NaN', '0+0', '0+0')],

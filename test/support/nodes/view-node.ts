@@ -7,6 +7,7 @@ import type {
   UnknownVote,
 } from '../../../node/validator/runtime/node-interface.ts';
 import type { ChainLag } from '../../../node/validator/runtime/stats/chain-lag.ts';
+import { createTurnCounter } from '../../../node/validator/runtime/stats/lane-turns.ts';
 import type { Submission } from '../../../node/validator/storage/chain/jobs.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
@@ -129,6 +130,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     duties: notForViews,
     dutySummary: notForViews,
     dissent: notForViews,
+    turns: () => createTurnCounter(rules, null).view(rules.seats),
     adminChanges: notForViews,
     transitionCost: notForViews,
     tableJob: notForViews,

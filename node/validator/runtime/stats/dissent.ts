@@ -12,6 +12,7 @@ import { jobsIn } from '../../../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import type { NetworkParameters, Seat } from '../../../../protocol/ledger/genesis.ts';
 import { jobFaultCode } from '../../../../protocol/ledger/item-fault.ts';
+import type { JobPlan } from '../../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../../protocol/ledger/jobs/end.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { type Cid, formatCid } from '../../../../protocol/merkle/cid.ts';
@@ -63,6 +64,16 @@ function answersOf(job: EndedJob, parameters: NetworkParameters) {
     );
 }
 
+/** The seats from which a job that has just ended was drawn; null if neither state has them. */
+export function seatsOfPlan(
+  { seatSetHash: set }: JobPlan,
+  { before, chain }: FinalStretch,
+  rules: LedgerRules,
+): readonly Seat[] | null {
+  if (sameBytes(set, rules.seatSet)) return rules.seats;
+  return new StateCursor(chain.map).seats(set) ?? new StateCursor(before.map).seats(set);
+}
+
 export function createDissentCounter(rules: LedgerRules, limits = defaultLimits): DissentCounter {
   /** Ordered by last update. */
   const counts: Record<CountKind, Map<string, DissentCount>> = {
@@ -90,7 +101,7 @@ export function createDissentCounter(rules: LedgerRules, limits = defaultLimits)
         if (signed !== null) programs.set(hex(id), formatCid(signed.job.program as Cid));
       }
     },
-    count: ({ before, ended, chain }, blocks) => {
+    count: (stretch, blocks) => {
       for (const { id, signed } of blocks.flatMap(({ items }) => jobsIn(items)))
         programs.set(hex(id), formatCid(signed.job.program as Cid));
       const changed = new Map<string, DissentCount | null>();
@@ -106,17 +117,12 @@ export function createDissentCounter(rules: LedgerRules, limits = defaultLimits)
         known.delete(oldest!);
         changed.set(`${kind}/${oldest}`, null);
       };
-      const old = new StateCursor(before.map);
-      const now = new StateCursor(chain.map);
-      for (const job of ended) {
+      for (const job of stretch.ended) {
         const program = programs.get(hex(job.id));
         programs.delete(hex(job.id));
         const { plan, ended: height } = job.record;
         if (plan === null) continue;
-        const set = plan.seatSetHash;
-        const seats = sameBytes(set, rules.seatSet)
-          ? rules.seats
-          : (now.seats(set) ?? old.seats(set));
+        const seats = seatsOfPlan(plan, stretch, rules);
         for (const { seat, verdict } of answersOf(job, rules.genesis.parameters)) {
           const isDissent = verdict !== 'agreed';
           add('all', '', isDissent, height!);

@@ -8,6 +8,7 @@
  * - `observed-lane.ts` is how these files and the API see a lane of any kind.
  * - `duty-summary.ts` summarizes the latest draws.
  * - `dissent.ts` counts how often each seat and each program has disagreed with accepted results.
+ * - `lane-turns.ts` notices seats that certificates always pass over, or that they outvote.
  * - `clocks.ts` compares this computer's clock with the clocks of other seats.
  *
  * A row is rewritten whenever its lane changes, so it always shows the latest final state.

@@ -21,7 +21,9 @@ import type {
   NodeEvent,
   UnknownVote,
 } from '../../../../node/validator/runtime/node-interface.ts';
+import { createTurnCounter } from '../../../../node/validator/runtime/stats/lane-turns.ts';
 import { StorageError } from '../../../../node/validator/storage/error.ts';
+import { hex } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { genesisChain, ledgerRules } from '../../../../protocol/ledger/chain.ts';
 import { contractsOf } from '../../../../protocol/ledger/contract-calls.ts';
@@ -111,11 +113,14 @@ test('network events are logged by severity, and repeats are suppressed', () => 
   notice({ kind: 'block-refused', height: 2, code: 'LEDGER_X' });
   notice({ kind: 'transaction-refused', code: 'TABLE_NOT_STORING' });
   notice({ kind: 'transaction-refused', code: 'POOL_FULL' });
+  for (const byte of [1, 2])
+    notice({ kind: 'result-differs', job: hex(Uint8Array.of(byte)), lane: 0 });
   expect(read().slice(5)).toMatchObject([
     { level: 'warn', msg: 'a seat voted twice in one view', seat: 3, view: 9 },
     { level: 'warn', msg: 'block refused', height: 2, code: 'LEDGER_X' },
     { level: 'debug', code: 'TABLE_NOT_STORING' },
     { level: 'warn', code: 'POOL_FULL' },
+    { level: 'warn', msg: 'our result differs from the accepted one', job: '01' },
   ]);
 });
 
@@ -156,6 +161,7 @@ function watched(heard: Set<number>, clocks: Map<number, number> = new Map()) {
     clocksAhead: () => clocks,
     damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0, folders: [] }),
     unknownVote: () => unknownVote,
+    turns: () => createTurnCounter(rules, null).view(rules.seats),
     state: () => ({ final: chain }) as ReturnType<AnwansiNode['state']>,
     watch: (listener: typeof tell) => {
       tell = listener;
