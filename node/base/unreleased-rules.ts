@@ -1,4 +1,4 @@
-/** The warning for whoever chooses a version of the rules that is not released yet. */
+/** The warning for a user who chooses a version of the rules that is not released yet. */
 import { latestReleasedRules } from '../../protocol/versions.ts';
 
 /** Does nothing for released rules. */

@@ -3,7 +3,8 @@
 // minutes against the 16 peers of `test/support/network/hostile/`. One validator is killed on the way.
 // Finality is reported, not asserted; its median should be at most three times that of the quiet run.
 // SEED selects the attacks' order and bytes. To find a cause, HOSTILE_SECONDS shortens the attack, and
-// HOSTILE_ONLY selects attacks by a regular expression. The logs stay in `reports/hostile/`.
+// HOSTILE_ONLY selects attacks by a regular expression. RULES sets the rules of both networks.
+// The logs stay in `reports/hostile/`.
 // A hostile writer gets a network of its own, where the pauses of the validators are reported too.
 import { spawn } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -26,7 +27,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
-import { rounds } from '../../support/effort.ts';
+import { rounds, someOf } from '../../support/effort.ts';
 import { attacks } from '../../support/network/hostile/attacks.ts';
 import {
   type AttackPlan,
@@ -75,9 +76,14 @@ const addedResidentBytesMax = 4 * addedBytesMax;
 /** Held bytes come and go, so the least memory of each period is compared. The chain grows too. */
 const growthBytesMax = 24 * mebibyte;
 
-test.each(['open', 'closed'])('validators withstand hostile peers: %s network', async (kind) => {
+const networks = [
+  { kind: 'open', rules: 7 },
+  { kind: 'closed', rules: 6 },
+].map(({ kind, rules }) => [kind, Number(process.env.RULES ?? rules)] as const);
+
+test.each(networks)('hostile peers do no harm: %s network, rules %i', async (kind, rules) => {
   const isClosed = kind === 'closed';
-  const network = await startTargetNetwork(isClosed ? await guestIds() : null);
+  const network = await startTargetNetwork(rules, isClosed ? await guestIds() : null);
   const { fleet, ids, lines } = network;
   let stopGang = (): void => undefined;
   onTestFinished(async () => {
@@ -114,9 +120,10 @@ test.each(['open', 'closed'])('validators withstand hostile peers: %s network', 
     values.map((bytes) => Math.round(bytes / mebibyte)).join(' ');
   console.log(
     [
-      `${kind} network, seed ${seed}, ${durationMs / 1_000} s of attack`,
+      `${kind} network, rules ${rules}, seed ${seed}, ${durationMs / 1_000} s of attack`,
       finality('transfers', quiet, attacked),
       finality('jobs', quiet, attacked),
+      finality('orders', quiet, attacked),
       `seat 0 used ${quiet.busyPercent}% of a core when quiet, and ${attacked.busyPercent}% under attack`,
       `the observer was at most ${watched.lagMax} blocks behind`,
       `seat ${victim} voted ${watched.restartMs} ms after its restart`,
@@ -165,12 +172,12 @@ test.each(['open', 'closed'])('validators withstand hostile peers: %s network', 
     expect.soft(exceeded[limit], limit).toBeGreaterThan(0);
 });
 
-test('validators keep voting beside a hostile writer', async () => {
-  const network = await startTargetNetwork(null, 'pause');
+test.each(someOf([7, 6]))('a hostile writer stops no votes: rules %i', async (rules) => {
+  const network = await startTargetNetwork(rules, null, 'pause');
   const { fleet, lines } = network;
   onTestFinished(async () => {
     await fleet.remove();
-    writeReport('writer.jsonl', lines.map((one) => JSON.stringify(one)).join('\n'));
+    writeReport(`writer-${rules}.jsonl`, lines.map((one) => JSON.stringify(one)).join('\n'));
   });
   const pausesSince = (from: number): string => {
     const own = lines.slice(from).filter(({ machine }) => machine !== observer);
@@ -201,6 +208,7 @@ test('validators keep voting beside a hostile writer', async () => {
     `hostile writer: ${pausesSince(attackFrom)}`,
     finality('transfers', quiet, attacked),
     finality('jobs', quiet, attacked),
+    finality('orders', quiet, attacked),
   ];
   console.log(report.join('\n'));
   expect(fleet.running().toSorted()).toEqual([...seats, observer]);
@@ -327,7 +335,11 @@ async function heightOf({ fleet }: TargetNetwork, machine: number): Promise<numb
   return (await fleet.client(machine).status()).final.height;
 }
 
-function finality(what: 'transfers' | 'jobs', quiet: WorkloadResult, attacked: WorkloadResult) {
+function finality(
+  what: 'transfers' | 'jobs' | 'orders',
+  quiet: WorkloadResult,
+  attacked: WorkloadResult,
+) {
   const percentile = ({ [what]: times }: WorkloadResult, share: number): number =>
     Math.round(times.toSorted((a, b) => a - b)[Math.floor(share * times.length)] ?? NaN);
   const text = (result: WorkloadResult): string =>

@@ -1,7 +1,8 @@
 // Goal: on a wide-area network, no fault loses or repeats a write, makes a validator vote twice, or stops
 // the network for good. Validators of releases 0.3.0 to 0.7.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
-// fault after another under a workload, and check its history. The logs stay in reports/internet/.
+// fault after another under a workload, and check its history: under rules 7, and under rules 6 with and without
+// validators of the last release. The logs stay in reports/internet/.
 // Needs: namespaces
 import { randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -39,6 +40,21 @@ const releases = {
   '0.7.0': '63ef2038',
 };
 const reports = join(packageRoot, 'reports/internet');
+
+/** The networks that suffer the faults. A shallow clone lacks the release. */
+const workloadNetworks = [
+  { name: 'rules-7', rules: 7, commit: null },
+  { name: 'rules-6-mixed', rules: 6, commit: releases['0.7.0'] },
+  { name: 'rules-6', rules: 6, commit: null },
+].filter(({ commit }) => commit === null || hasCommit(commit));
+
+/** Two validators of a release and two of this checkout, so that every quorum needs both. */
+function mixedCheckouts(commit: string): readonly string[] {
+  const old = newPlace();
+  onTestFinished(old.remove);
+  installCommit(commit, old.directory);
+  return [old.directory, packageRoot, old.directory, packageRoot];
+}
 
 type Scene = Deployment & {
   /** Waits until these nodes have served new operations. */
@@ -141,36 +157,41 @@ async function expectAgreement({ nodes, directory }: Deployment): Promise<void> 
 
 // These tests need iproute2, a C compiler, and permission to create namespaces and TUN devices.
 describe.skipIf(lacksWideArea)('on a wide-area network', () => {
-  test('the history of a workload is valid through all faults', async () => {
-    const logs = join(reports, 'faults');
-    await withDeployment({ checkouts: all.map(() => packageRoot), logs }, async (deployment) => {
-      await deployment.area.shape(mbitPerSecond);
-      const { operations, finish, abort } = await startWorkload(deployment);
-      onTestFinished(() => {
-        abort();
-        const lines = operations.map((operation) => `${JSON.stringify(operation)}\n`);
-        writeFileSync(join(logs, 'history.jsonl'), lines.join(''));
-      });
-      const progress: Scene['progress'] = async (nodes) => {
-        const since = performance.now();
-        const missing = (): string[] => missingProgress(operations, nodes, since);
-        await expect.poll(missing, { timeout: 300_000, interval: 500 }).toEqual([]);
-      };
-      await progress(all);
-      for (const [name, cause] of someOf(Object.entries(faults), 2)) {
-        console.log(`${new Date().toISOString()} ${name}`);
-        await cause({ ...deployment, progress });
+  test.each(someOf(workloadNetworks))(
+    'a workload is valid through all faults: $name',
+    async ({ name, rules, commit }) => {
+      const logs = join(reports, `faults-${name}`);
+      const checkouts = commit === null ? all.map(() => packageRoot) : mixedCheckouts(commit);
+      await withDeployment({ checkouts, rules, logs }, async (deployment) => {
         await deployment.area.shape(mbitPerSecond);
+        const { operations, finish, abort } = await startWorkload(deployment);
+        onTestFinished(() => {
+          abort();
+          const lines = operations.map((operation) => `${JSON.stringify(operation)}\n`);
+          writeFileSync(join(logs, 'history.jsonl'), lines.join(''));
+        });
+        const progress: Scene['progress'] = async (nodes) => {
+          const since = performance.now();
+          const missing = (): string[] => missingProgress(operations, nodes, since);
+          await expect.poll(missing, { timeout: 300_000, interval: 500 }).toEqual([]);
+        };
         await progress(all);
-      }
-      expect.soft(violationsOf(await finish())).toEqual([]);
-      await awaitProposals(deployment);
-      await expectAgreement(deployment);
-    });
-  });
+        for (const [fault, cause] of someOf(Object.entries(faults), 2)) {
+          console.log(`${new Date().toISOString()} ${fault}`);
+          await cause({ ...deployment, progress });
+          await deployment.area.shape(mbitPerSecond);
+          await progress(all);
+        }
+        expect.soft(violationsOf(await finish())).toEqual([]);
+        await awaitProposals(deployment);
+        await expectAgreement(deployment);
+      });
+    },
+  );
 
-  test('large orders pass through a node with a slow line', async () => {
-    const options = { checkouts: all.map(() => packageRoot), logs: join(reports, 'orders') };
+  test.each(someOf([7, 6]))('large orders pass through a slow line: rules %i', async (rules) => {
+    const logs = join(reports, `orders-rules-${rules}`);
+    const options = { checkouts: all.map(() => packageRoot), rules, logs };
     await withDeployment(options, async (deployment) => {
       const { area, nodes, directory } = deployment;
       await area.shape(mbitPerSecond);
@@ -199,13 +220,8 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
     .each(someOf(Object.entries(releases).reverse()))(
     'validators of %s share queries and tables',
     async (version, commit) => {
-      const old = newPlace();
-      onTestFinished(old.remove);
-      installCommit(commit, old.directory);
-      // With two of each version, every quorum needs both.
-      const checkouts = [old.directory, packageRoot, old.directory, packageRoot];
       await withDeployment(
-        { checkouts, logs: join(reports, `mixed-${version}`) },
+        { checkouts: mixedCheckouts(commit), logs: join(reports, `mixed-${version}`) },
         async (deployment) => {
           const { area, nodes, directory } = deployment;
           await area.shape(mbitPerSecond);

@@ -22,6 +22,7 @@ import type { Cid } from '../../../../protocol/merkle/blob.ts';
 import { directCodec } from '../../../../protocol/replica/routes.ts';
 import { syncRequestCodec } from '../../../../protocol/replica/wire.ts';
 import { snapshotRequestCodec } from '../../../../protocol/snapshot/wire.ts';
+import { laneMessageKinds, laneMessages } from './lane-messages.ts';
 import {
   type Channel,
   encrypterName,
@@ -310,6 +311,20 @@ const gossipFrames: Readonly<Record<string, (peer: HostilePeer) => Uint8Array>> 
     });
     return gossipFrame({ messages });
   },
+  ...Object.fromEntries(
+    laneMessageKinds.flatMap((kind) =>
+      [true, false].map((isSigned) => [
+        `lane ${kind} ${isSigned ? 'of a faulty seat' : 'with forged signatures'}`,
+        (peer: HostilePeer) => {
+          const topic = topicName(peer.names, 'statements');
+          const payloads = laneMessages(peer, kind, isSigned);
+          return gossipFrame({
+            messages: payloads.map((payload) => ({ topic, data: withTick(peer, payload) })),
+          });
+        },
+      ]),
+    ),
+  ),
   'direct routes': ({ names, bytes }) => {
     const messages = times(100, () => ({
       topic: topicName(names, 'direct'),

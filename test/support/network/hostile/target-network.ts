@@ -6,11 +6,13 @@ import { wait } from '../../../../node/base/async.ts';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { operatorPaths } from '../../../../node/base/paths.ts';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
+import { openTables, type TableAccount } from '../../../../node/client/index.ts';
 import { peerIdOf } from '../../../../node/validator/network/peers/dial-peers.ts';
 import { markUnused } from '../../../../node/validator/operator/keys.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { type Fleet, startFleet } from '../../nodes/process-network.ts';
+import { bank } from '../../tables/seats.ts';
 import { until } from '../../until.ts';
 
 export const seats = [0, 1, 2, 3];
@@ -22,6 +24,7 @@ export const victim = 3;
 export const token = hash('sha256', 'API token');
 const observerSeed = hash('sha256', 'observer', 'buffer');
 const operationMsMax = 120_000;
+const tableName = 'workload';
 
 export type LogLine = {
   readonly machine: number;
@@ -40,6 +43,8 @@ export type TargetNetwork = {
   readonly lines: readonly LogLine[];
   /** The content id of 1 MiB of random data that every validator has. */
   readonly blob: string;
+  /** The account that owns the table of the workload, at each validator but the victim. */
+  readonly writers: readonly TableAccount[];
   readonly start: (seat: number) => Promise<void>;
   /** The honest machines that a machine reports as connected. */
   readonly honestPeersOf: (machine: number) => Promise<number[]>;
@@ -54,6 +59,7 @@ export type TargetNetwork = {
  * @param measured - Measuring memory collects garbage, which would count as a pause.
  */
 export async function startTargetNetwork(
+  rules: number,
   guests: readonly string[] | null,
   measured: 'memory' | 'pause' = 'memory',
 ): Promise<TargetNetwork> {
@@ -63,6 +69,7 @@ export async function startTargetNetwork(
     import.meta.url,
   ).href;
   const fleet = await startFleet(seats.length, {
+    rules,
     started: [],
     to: 20_000,
     readyMsMax: operationMsMax,
@@ -129,7 +136,14 @@ export async function startTargetNetwork(
     const cipher = createCipheriv('aes-256-ctr', observerSeed, Buffer.alloc(16));
     const data = new Uint8Array(cipher.update(Buffer.alloc(1 << 20)));
     const [cid] = await Promise.all(seats.map((seat) => fleet.client(seat).putBlob(data)));
-    return { fleet, ids, lines, blob: hex(cid!), start, honestPeersOf, metric, liveBytes };
+    const keys = nativeKeys(devAccountSeed(6));
+    const writers = await Promise.all(
+      seats
+        .slice(0, victim)
+        .map((seat) => openTables({ node: fleet.client(seat), keys, trust: 'dev' })),
+    );
+    await writers[0]!.create(tableName, { program: bank });
+    return { fleet, ids, lines, blob: hex(cid!), writers, start, honestPeersOf, metric, liveBytes };
   } catch (error) {
     await fleet.remove();
     throw error;
@@ -145,21 +159,27 @@ export type WorkloadResult = {
   /** The milliseconds from the submission of each operation until it was final. */
   readonly transfers: readonly number[];
   readonly jobs: readonly number[];
+  readonly orders: readonly number[];
   readonly failures: readonly string[];
   /** The processor time of seat 0, in percent of one core. */
   readonly busyPercent: number;
 };
 
-/** Runs up to six transfers a second and a job every two seconds, and waits for the last of them. */
+/** Runs up to six transfers and two orders a second, and a job every two seconds, and waits for the last of them. */
 export async function runWorkload(
-  { fleet, metric }: TargetNetwork,
+  { fleet, metric, writers }: TargetNetwork,
   durationMs: number,
   stop?: AbortSignal,
 ): Promise<WorkloadResult> {
   const busySeconds = () => metric(0, 'process_cpu_seconds_total');
   const before = { seconds: await busySeconds(), ms: performance.now() };
   const endMs = before.ms + durationMs;
-  const result = { transfers: [] as number[], jobs: [] as number[], failures: [] as string[] };
+  const result = {
+    transfers: [] as number[],
+    jobs: [] as number[],
+    orders: [] as number[],
+    failures: [] as string[],
+  };
   const repeat = async (times: number[], everyMs: number, operation: () => Promise<void>) => {
     while (performance.now() < endMs && !stop?.aborted) {
       const startMs = performance.now();
@@ -191,7 +211,14 @@ export async function runWorkload(
       await wait(50);
     }
   };
+  const order = async (): Promise<void> => {
+    await writers[result.orders.length % victim]!.apply(tableName, {
+      messages: [{ key: 'a', message: { kind: 'work', turns: 1 } }],
+      signal: AbortSignal.timeout(operationMsMax),
+    });
+  };
   await Promise.all([
+    repeat(result.orders, 500, order),
     ...[0, 1, 2, 3, 4, 5].map(async (account) => {
       await wait((1_000 * account) / 6);
       await repeat(result.transfers, 1_000, () => transfer(account));
