@@ -8,7 +8,8 @@ import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { offerBytesMax } from '../../../protocol/table/trie/pages.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
-import { bytesType, latestPageOf, pageOf } from '../schemas.ts';
+import { orderResultType } from '../order-result.ts';
+import { bytesType, cborType, latestPageOf, pageOf } from '../schemas.ts';
 import {
   isTag,
   restoreSchema,
@@ -201,7 +202,10 @@ export const tableDeclarations = {
       waitMs: z.coerce.number().int().min(0).max(waitMsMax).default(waitMsMax),
     }),
     answers: {
-      200: { description: 'The receipt.', content: cborContent },
+      200: {
+        description: `The receipt. If \`Accept\` lists \`${orderResultType}\`, the node may respond with that type instead: the list \`[receipt, outcomes]\`, whose second item is the body of the route for outcomes. Both are bytes.`,
+        content: { ...cborContent, [orderResultType]: cborContent[cborType] },
+      },
       204: { description: 'The order is still waiting or running.' },
     },
     problems: [404, 503],

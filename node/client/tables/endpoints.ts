@@ -1,6 +1,7 @@
 /** The HTTP requests for tables. Responses are checked against their schemas, but not verified. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
@@ -8,8 +9,10 @@ import { pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
+import { orderResultCodec, orderResultType } from '../../api-schema/order-result.ts';
 import type { RouteDeclaration } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
+import { cborType } from '../../api-schema/schemas.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { askAnyNode } from '../http/any-node.ts';
 import type { Client } from '../http/http.ts';
@@ -61,6 +64,17 @@ function plainEndpoints(node: Client, asking: Asking) {
     order: (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
       const request = { ...at(table, { writer: hex(writer), tag }), query: { waitMs } };
       return bytes(routes.orderReceipt, request, proofBytesMax);
+    },
+    /** Like `order`, but a node may attach the outcomes. */
+    orderResult: async (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
+      const request = {
+        ...at(table, { writer: hex(writer), tag }),
+        query: { waitMs },
+        headers: { accept: `${orderResultType}, ${cborType}` },
+      };
+      const body = await bytes(routes.orderReceipt, request, orderResultCodec.bytesMax);
+      // A receipt begins with a string, so it never decodes as a result.
+      return tryDecode(orderResultCodec, body) ?? { receipt: body, outcomes: undefined };
     },
     orderRefusals: (table: Uint8Array, writer: Uint8Array, tag: string) =>
       bytes(routes.orderRefusals, at(table, { writer: hex(writer), tag }), roundBytesMax),

@@ -33,7 +33,9 @@ export function groupLogReader(node: ApiParts['node'], readBlob: BlobReader) {
   const reads = new Map<string, Promise<GroupLog | null>>();
   const readSlots = places(readCountMax, 'reads of logs');
   const load = async (table: Uint8Array, number: number, cid: Uint8Array) => {
-    const kept = await node.tables.journal.input(table, number);
+    // The journal does not have a group that has just ended.
+    const isJournaled = number < (node.tables.journal.next(table) ?? Infinity);
+    const kept = isJournaled ? await node.tables.journal.input(table, number) : null;
     return tryDecode(
       groupLogCodec,
       kept ?? (await readBlob(table, cid, AbortSignal.timeout(readMsMax))),

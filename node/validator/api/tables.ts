@@ -4,6 +4,7 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
+  type EndedOrder,
   orderEntryCodec,
   orderKeys,
   orderStore,
@@ -27,6 +28,11 @@ import {
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
+import {
+  attachedLogBytesMax,
+  orderResultCodec,
+  orderResultType,
+} from '../../api-schema/order-result.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
 import {
@@ -36,7 +42,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../../api-schema/table-views.ts';
-import { isSliceOver, nextSlice } from '../../base/async.ts';
+import { isSliceOver, nextSlice, withTimeout } from '../../base/async.ts';
 import { isDefinitionProgram } from '../../program/definition-mark.ts';
 import { recordOfReceipt } from '../tables/journal/journal.ts';
 import { places } from './body.ts';
@@ -235,6 +241,8 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: TableReader): 
 
 /** Milliseconds to wait for an order that is in no block. Its writer may then have to bid again. */
 const arrivalMsMax = 3_000;
+/** Milliseconds that a receipt waits for its outcomes, which the node may have to get from a distant peer. */
+const attachMsMax = 500;
 
 function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): readonly Route[] {
   const awaitEnd = orderWaiter(node);
@@ -245,8 +253,28 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): reado
       orderStore(new StateCursor(node.state().final.map), order.table).order(order).get();
     return { order, read };
   };
+  const readOutcomes = async (table: Uint8Array, entry: EndedOrder, signal: AbortSignal) => {
+    if (outcomesRootOf(entry) === null || entry.log === null)
+      unknown(`no outcomes of transactions with the tag ${entry.record.tag}`);
+    const log = await readLog(table, entry.record.number, entry.log.cid, signal);
+    const lines = log?.orders[entry.place]?.lines;
+    const outcomes = log?.outcomes?.[entry.place];
+    if (lines === undefined || outcomes === undefined)
+      unknown('no outcomes in the log of the group');
+    return orderOutcomesCodec.encode({ lines, outcomes });
+  };
+  /** Null unless the client accepts them with the receipt, and they are available soon. Never rejects. */
+  const attachedOutcomes = async (table: Uint8Array, entry: EndedOrder, request: Request) => {
+    const isAccepted = request.headers.get('accept')?.includes(orderResultType) === true;
+    const isShort = entry.log !== null && entry.log.bytes <= attachedLogBytesMax;
+    if (!isAccepted || !isShort || outcomesRootOf(entry) === null) return null;
+    // After a failure, the client asks for the outcomes alone, and then gets the error.
+    const outcomes = readOutcomes(table, entry, request.signal).catch(() => null);
+    return withTimeout(outcomes, attachMsMax, () => null);
+  };
   return [
-    route(routes.orderReceipt, async ({ params, query: { waitMs }, request: { signal } }) => {
+    route(routes.orderReceipt, async ({ params, query: { waitMs }, request }) => {
+      const { signal } = request;
       const { order, read } = orderAt(params);
       let entry = read();
       const arrivalMs = entry === null ? Math.min(waitMs, arrivalMsMax) : 0;
@@ -255,11 +283,17 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): reado
         entry = await awaitEnd(order, waitMs - arrivalMs, signal).then(read);
       if (entry === null) unknown(`no order with the tag ${order.tag}`);
       if (entry.kind === 'waiting') return new Response(null, { status: 204 });
-      const state = await stateProof(orderKeys.order(order.table, order));
+      const [outcomes, state] = await Promise.all([
+        attachedOutcomes(order.table, entry, request),
+        stateProof(orderKeys.order(order.table, order)),
+      ]);
       const { value } = stateProofCodec.decode(state);
       if (value === null || orderEntryCodec.decode(value).kind !== 'ended')
         throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the outcome' });
-      return bytesResponse(issueOrderReceipt(state), cborType);
+      const receipt = issueOrderReceipt(state);
+      return outcomes === null
+        ? bytesResponse(receipt, cborType)
+        : bytesResponse(orderResultCodec.encode({ receipt, outcomes }), orderResultType);
     }),
     route(routes.orderRefusals, async ({ params, request: { signal } }) => {
       const { order, read } = orderAt(params);
@@ -273,14 +307,8 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): reado
     route(routes.orderOutcomes, async ({ params, request: { signal } }) => {
       const { order, read } = orderAt(params);
       const entry = read();
-      if (entry?.kind !== 'ended' || outcomesRootOf(entry) === null || entry.log === null)
-        unknown(`no outcomes of transactions with the tag ${order.tag}`);
-      const log = await readLog(order.table, entry.record.number, entry.log.cid, signal);
-      const lines = log?.orders[entry.place]?.lines;
-      const outcomes = log?.outcomes?.[entry.place];
-      if (lines === undefined || outcomes === undefined)
-        unknown('no outcomes in the log of the group');
-      return bytesResponse(orderOutcomesCodec.encode({ lines, outcomes }), cborType);
+      if (entry?.kind !== 'ended') unknown(`no outcomes of transactions with the tag ${order.tag}`);
+      return bytesResponse(await readOutcomes(order.table, entry, signal), cborType);
     }),
   ];
 }

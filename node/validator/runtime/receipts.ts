@@ -18,6 +18,7 @@ import { listCid } from '../../../protocol/merkle/cid.ts';
 import { listRoot } from '../../../protocol/merkle/list.ts';
 import { programBytesMax, valueBytesMax } from '../../../protocol/params.ts';
 import { ReceiptError } from '../../../protocol/receipt/error.ts';
+import type { Handover } from '../../../protocol/receipt/handover.ts';
 import type { History } from '../../../protocol/receipt/inclusion.ts';
 import { neededHeights } from '../../../protocol/receipt/job/heights.ts';
 import {
@@ -35,7 +36,7 @@ import { runInSlices } from '../../base/async.ts';
 import type { Store } from '../../base/interfaces.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import { readHandovers } from '../storage/chain/handovers.ts';
-import { readHistory } from '../storage/chain/history.ts';
+import { readHistory, rememberHistory } from '../storage/chain/history.ts';
 import { HistoryError, readHistoryStart } from '../storage/chain/history-limit.ts';
 import { readEnded, readJobLog, readSignedJob } from '../storage/chain/jobs.ts';
 import { readBlock } from '../storage/chain/records.ts';
@@ -227,18 +228,27 @@ const noHistory: History = { hash: () => null, subtree: () => null };
 type ProofAnchors = Pick<Parameters<typeof issueStateProof>[0], 'history' | 'handovers'>;
 /** The reads in progress. All orders of a group ask for their receipts at the same moment. */
 const anchorReads = new WeakMap<ChainState, Promise<ProofAnchors>>();
-/** The anchors of consecutive blocks share all but a few of their hashes. */
-const anchorHashes = new WeakMap<Store, Recent<Digest>>();
+
+/** What earlier proofs have read from a store. With it, the next block's proofs normally read nothing. */
+type KnownAnchors = {
+  readonly hashes: Recent<Digest>;
+  handovers: { readonly epoch: number; readonly list: readonly Handover[] } | null;
+};
+const knownAnchors = new WeakMap<Store, KnownAnchors>();
 const anchorHashCountMax = 256;
 
 function readAnchors(store: Store, chain: ChainState): Promise<ProofAnchors> {
   const { height, epoch } = chain.header;
-  if (!anchorHashes.has(store)) anchorHashes.set(store, recent(anchorHashCountMax));
-  const read = async (): Promise<ProofAnchors> => ({
-    handovers: await readHandovers(store, epoch),
-    history:
-      height === 0 ? noHistory : await readHistory(store, height, [0], anchorHashes.get(store)),
-  });
+  const known = knownAnchors.get(store) ?? { hashes: recent(anchorHashCountMax), handovers: null };
+  knownAnchors.set(store, known);
+  const read = async (): Promise<ProofAnchors> => {
+    if (known.handovers?.epoch !== epoch)
+      known.handovers = { epoch, list: await readHandovers(store, epoch) };
+    const handovers = known.handovers.list;
+    rememberHistory(known.hashes, chain);
+    const history = height === 0 ? noHistory : await readHistory(store, height, [0], known.hashes);
+    return { handovers, history };
+  };
   if (!anchorReads.has(chain))
     anchorReads.set(
       chain,

@@ -63,7 +63,7 @@ export type NodeTables = {
   /** Our seat's progress in the job of a round; null unless it is running parts of it. */
   readonly ownParts: (job: Uint8Array) => PartCount | null;
   readonly eviction: TableShelf['eviction'];
-  readonly journal: Pick<TableJournal, 'receipt' | 'receiptBefore' | 'input'>;
+  readonly journal: Pick<TableJournal, 'next' | 'receipt' | 'receiptBefore' | 'input'>;
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };

@@ -4,6 +4,7 @@
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { cborType } from '../../../node/api-schema/schemas.ts';
 import {
   createClient,
   devAccount,
@@ -42,9 +43,14 @@ async function pay(bank: Awaited<ReturnType<typeof open>>): Promise<number> {
   return total;
 }
 
-type ProxyLie = { readonly kind: 'alters' | 'replays' | 'swallows'; readonly path: RegExp };
+type ProxyLie = {
+  readonly kind: 'alters' | 'replays' | 'swallows';
+  readonly path: RegExp;
+  /** Whether receipts come without outcomes. */
+  readonly isPlain?: boolean;
+};
 
-async function startLiar({ kind, path }: ProxyLie) {
+async function startLiar({ kind, path, isPlain }: ProxyLie) {
   const saved = new Map<string, Uint8Array>();
   let count = 0;
   const server = await scriptedServer(async (request, response) => {
@@ -68,7 +74,7 @@ async function startLiar({ kind, path }: ProxyLie) {
       })(request, response);
     }
     const headers = {
-      accept: `${request.headers.accept}`,
+      accept: isPlain && url.includes('/orders/') ? cborType : `${request.headers.accept}`,
       ...(body.length > 0 && { 'content-type': `${request.headers['content-type']}` }),
     };
     try {
@@ -93,7 +99,8 @@ async function startLiar({ kind, path }: ProxyLie) {
 
 test.each<ProxyLie>([
   { kind: 'alters', path: /\/orders\/\w+\/\d+\?/ },
-  { kind: 'alters', path: /\/outcomes/ },
+  { kind: 'alters', path: /\/orders\/\w+\/\d+\?/, isPlain: true },
+  { kind: 'alters', path: /\/outcomes/, isPlain: true },
   { kind: 'alters', path: /\/row\?/ },
   { kind: 'alters', path: /\/witness/ },
   { kind: 'alters', path: /\/state\// },

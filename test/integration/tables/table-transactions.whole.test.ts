@@ -3,6 +3,8 @@
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { orderResultCodec, orderResultType } from '../../../node/api-schema/order-result.ts';
+import { cborType } from '../../../node/api-schema/schemas.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { tableCommands } from '../../../node/cli/table/table.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
@@ -227,15 +229,60 @@ test('proofs from before a conversion do not show that a large batch with an id 
   await expect(upgraded.apply('late', request)).rejects.toMatchObject(inDoubt);
 });
 
+/** A client that counts its requests for outcomes. `alter` replaces those that come with a receipt. */
+async function countingAccount(alter: (attached: Uint8Array) => Uint8Array | null) {
+  const counts = { attached: 0, asked: 0 };
+  const node = createClient({
+    url: network.url,
+    fetch: async (url, init) => {
+      const response = await fetch(url, init);
+      if (url.endsWith('/outcomes')) counts.asked++;
+      if (response.headers.get('content-type') !== orderResultType) return response;
+      counts.attached++;
+      const given = orderResultCodec.decode(new Uint8Array(await response.arrayBuffer()));
+      const { receipt } = given;
+      const outcomes = alter(given.outcomes);
+      const body = outcomes === null ? receipt : orderResultCodec.encode({ receipt, outcomes });
+      return new Response(Buffer.from(body));
+    },
+  });
+  return { account: await openTables({ node }), counts };
+}
+
+function forgeOutcomes(bytes: Uint8Array): Uint8Array {
+  const { lines } = orderOutcomesCodec.decode(bytes);
+  return orderOutcomesCodec.encode({ lines, outcomes: utf8('["done",{"sum":1}]\n') });
+}
+
+test.each([
+  { what: 'attaches them', alter: (bytes: Uint8Array) => bytes, asked: 0 },
+  { what: 'attaches none, like release 0.7', alter: () => null, asked: 1 },
+  { what: 'attaches false ones', alter: forgeOutcomes, asked: 1 },
+])('a write makes $asked requests for outcomes if its node $what', async ({ alter, asked }) => {
+  const { account, counts } = await countingAccount(alter);
+  // A slow node attaches nothing, so try until it has.
+  for (let tries = 0; counts.attached === 0 && tries < 10; tries++) {
+    counts.asked = 0;
+    const messages = [add('attached', 1, { fail: 'refuse' })];
+    expect(await account.apply('sums', { messages })).toMatchObject({
+      replies: [],
+      refusals: [{ key: 'attached', cause: 'refused' }],
+    });
+  }
+  expect(counts).toEqual({ attached: 1, asked });
+});
+
 test('outcomes that a node has altered are reported as missing', async () => {
   let lies = 2;
   const lying = createClient({
     url: network.url,
     fetch: async (url, init) => {
-      const response = await fetch(url, init);
+      // Like a client of release 0.7, which gets its receipts without outcomes.
+      const headers = new Headers(init?.headers);
+      if (url.includes('/orders/')) headers.set('accept', cborType);
+      const response = await fetch(url, { ...init, headers });
       if (!url.endsWith('/outcomes') || lies-- <= 0) return response;
-      const { lines } = orderOutcomesCodec.decode(new Uint8Array(await response.arrayBuffer()));
-      const forged = orderOutcomesCodec.encode({ lines, outcomes: utf8('["done",{"sum":1}]\n') });
+      const forged = forgeOutcomes(new Uint8Array(await response.arrayBuffer()));
       return new Response(Buffer.from(forged));
     },
   });

@@ -83,6 +83,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
       witness: async () => null,
       eviction: () => null,
       journal: {
+        next: () => undefined,
         receipt: async () => null,
         receiptBefore: async () => null,
         input: async () => null,

@@ -39,7 +39,7 @@ const noOutcome = (reason: string): TableError => new TableError('TABLE_NO_OUTCO
 async function outcomesOf(
   session: TableSession,
   table: Uint8Array,
-  ended: Required<ProvedRecord>,
+  ended: Required<Omit<ProvedRecord, 'unverifiedOutcomes'>>,
 ): Promise<OrderOutcomes> {
   const kept = await provedOutcomes(session, table, ended).catch(nullIfCode('API_TABLE_UNKNOWN'));
   if (kept !== null) return kept;

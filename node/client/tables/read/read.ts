@@ -147,8 +147,13 @@ export type ProvedRecord = {
   readonly record: TransitionRecord;
   readonly receipt: Uint8Array;
   readonly order?: TaggedOrder;
+  /** What the node has attached to the receipt. Only `provedOutcomes` reads it. */
+  readonly unverifiedOutcomes?: Uint8Array;
 };
-export type AuditedOrder = Required<ProvedRecord> & { readonly blockTimeMs: number };
+export type AuditedOrder = ProvedRecord & {
+  readonly order: TaggedOrder;
+  readonly blockTimeMs: number;
+};
 
 /** Reads a receipt that this client has already accepted. */
 export function provedReceipt(

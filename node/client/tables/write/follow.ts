@@ -147,9 +147,11 @@ function askForOrder(
   table: Uint8Array,
   tag: string,
 ): Promise<AuditedOrder | null> {
-  return checkedAnswer(session.ask, async ({ order }) => {
-    const receipt = await order(table, session.account, tag, orderWaitMs);
-    return receipt.length === 0 ? null : provedOutcome(session, table, tag, receipt);
+  return checkedAnswer(session.ask, async ({ orderResult }) => {
+    const { receipt, outcomes } = await orderResult(table, session.account, tag, orderWaitMs);
+    if (receipt.length === 0) return null;
+    const proved = provedOutcome(session, table, tag, receipt);
+    return outcomes === undefined ? proved : { ...proved, unverifiedOutcomes: outcomes };
   });
 }
 

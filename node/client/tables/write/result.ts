@@ -230,14 +230,20 @@ export async function resultOf(
 export async function provedOutcomes(
   { ask }: TableSession,
   table: Uint8Array,
-  { record: { writer, tag }, order }: ProvedRecord,
+  { record: { writer, tag }, order, unverifiedOutcomes }: ProvedRecord,
 ): Promise<OrderOutcomes | null> {
   const root = outcomesRootOf(order);
   if (root === null) return null;
-  return checkedAnswer(ask, async ({ orderOutcomes }) => {
-    const given = tryDecode(orderOutcomesCodec, await orderOutcomes(table, writer, `${tag}`));
+  const verified = (bytes: Uint8Array): OrderOutcomes | null => {
+    const given = tryDecode(orderOutcomesCodec, bytes);
     const found = given && unlessInvalid(() => outcomesRoot(given.lines, given.outcomes));
-    if (found !== null && sameBytes(found, root)) return given;
+    return found !== null && sameBytes(found, root) ? given : null;
+  };
+  const attached = unverifiedOutcomes && verified(unverifiedOutcomes);
+  if (attached) return attached;
+  return checkedAnswer(ask, async ({ orderOutcomes }) => {
+    const outcomes = verified(await orderOutcomes(table, writer, `${tag}`));
+    if (outcomes !== null) return outcomes;
     throw wrongAnswer('outcomes that do not match the receipt');
   });
 }

@@ -10,6 +10,8 @@ import { Abstention } from './supply.ts';
 
 /** Rewriters with the content ids of programs that they admit, cached so that later lanes can skip that task. */
 const admitted = recent<true>(1_024);
+/** The size of each program, by its content id. */
+const sizes = recent<number>(1_024);
 
 type ProgramParts = {
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
@@ -33,9 +35,10 @@ export async function bringProgram(
     // Fetch up to the global size limit. Otherwise only the seats that already have the program would
     // know why they abstain.
     const path = await bring(program, largeProgramBytesMax);
-    const found = await stat(path).catch(() => null);
-    if (found === null) throw new Abstention('unavailable');
-    if (found.size > programBytes) throw new Abstention('inadmissible');
+    const size = sizes.get(hex(program)) ?? (await stat(path).catch(() => null))?.size;
+    if (size === undefined) throw new Abstention('unavailable');
+    sizes.set(hex(program), size);
+    if (size > programBytes) throw new Abstention('inadmissible');
     return path;
   }
   const path = await bring(program, programBytesMax);

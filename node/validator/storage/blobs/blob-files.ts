@@ -1,6 +1,6 @@
 /** Blob files: their names, and atomic writes. */
 import { randomUUID } from 'node:crypto';
-import type { BigIntStats } from 'node:fs';
+import { type BigIntStats, statSync } from 'node:fs';
 import {
   type FileHandle,
   mkdir,
@@ -211,6 +211,13 @@ const shortManifestBytesMax = 320;
  */
 export const writtenMsMax = 60_000;
 
+/**
+ * The system still caches the state of a file that was checked this recently, such as the program of a busy
+ * table. Reading it at once takes microseconds, while an asynchronous call waits behind the node's messages.
+ */
+const warmMs = 10_000;
+const warmCountMax = 64;
+
 type CheckedState = {
   readonly state: FileState;
   readonly untilMs: number;
@@ -234,6 +241,7 @@ export type BlobChecks = {
 /** Creates an empty cache. @param now - A monotonic clock, in milliseconds. */
 export function openChecks(now: () => number = () => performance.now()): BlobChecks {
   const checked = recent<CheckedState>(checkedCountMax);
+  const warmUntil = recent<number>(warmCountMax);
   const manifests = recent<Uint8Array>(manifestCountMax);
   const note = (path: string, state: FileState, manifest: Uint8Array | null, untilMs: number) => {
     const isLong = manifest !== null && manifest.length > shortManifestBytesMax;
@@ -263,7 +271,9 @@ export function openChecks(now: () => number = () => performance.now()): BlobChe
     identity(await stat(path, { bigint: true }));
   return {
     holds: async (cid, path) => {
-      const state = await stateOf(path);
+      const isWarm = now() < (warmUntil.get(path) ?? -Infinity);
+      const state = isWarm ? identity(statSync(path, { bigint: true })) : await stateOf(path);
+      warmUntil.set(path, now() + warmMs);
       const known = checked.get(path);
       if (known?.state === state && now() < known.untilMs) return true;
       return (await remember(cid, path, state)) !== null;

@@ -3,6 +3,7 @@
 import { assert, mark } from '../../../../protocol/assert.ts';
 import { concatBytes, hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { type Digest, uint64, zeroDigest } from '../../../../protocol/crypto/hash.ts';
+import type { ChainState } from '../../../../protocol/ledger/chain.ts';
 import type { Recent } from '../../../../protocol/lru.ts';
 import { type ListFrontier, leafHash, listNodeHash } from '../../../../protocol/merkle/list.ts';
 import { type History, historyProofs } from '../../../../protocol/receipt/inclusion.ts';
@@ -58,6 +59,14 @@ export async function readFrontier(store: Store, size: number): Promise<ListFron
     peaks.push(peak);
   }
   return { size, peaks };
+}
+
+/** Adds what a block knows of its history to a cache for {@link readHistory}: its parent, and the peaks. */
+export function rememberHistory(known: Recent<Digest>, { header, history }: ChainState): void {
+  const { size, peaks } = history;
+  if (size > 0) known.set(`${hashLevel}/${size - 1}`, header.parent as Digest);
+  for (const [at, { level, index }] of peakPositions(size).entries())
+    known.set(`${level}/${index}`, peaks[at]!);
 }
 
 /**

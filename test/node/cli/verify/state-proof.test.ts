@@ -91,6 +91,26 @@ describe('a node', () => {
     }
   });
 
+  test('reads its store only when the history has doubled', async () => {
+    const inner = openMemoryStore();
+    const hashes = world.chains.map(({ hash: header }) => header);
+    await inner.batch(appendHashes(emptyFrontier, hashes).changes, { durable: true });
+    const readAt = new Set<number>();
+    let height = 1;
+    const store: typeof inner = {
+      ...inner,
+      get: (...read) => readAt.add(height) && inner.get(...read),
+      range: (...read) => readAt.add(height) && inner.range(...read),
+    };
+    for (; height < world.chains.length; height++) {
+      const chain = world.chains[height]!;
+      const parts = { genesis, store, chain, certificate: world.certificate(height) };
+      expect(await stateProofOf(rich, parts)).toEqual(await issue(rich, height));
+    }
+    expect(height).toBeGreaterThan(5);
+    expect([...readAt].filter((one) => !Number.isInteger(Math.log2(one)))).toEqual([]);
+  });
+
   test('refuses to issue an impossible proof, with a specific code', async () => {
     const refusal = (act: Promise<unknown>): Promise<string> =>
       act.then(

@@ -7,7 +7,10 @@ import { logBytesMax } from '../../../../protocol/table/encoding/orders.ts';
 test('reads count until they end, even if their requests are gone', async () => {
   const gate = Promise.withResolvers<Uint8Array>();
   const input = vi.fn(() => gate.promise);
-  const readLog = groupLogReader({ tables: { journal: { input } } } as never, input);
+  const readLog = groupLogReader(
+    { tables: { journal: { input, next: () => undefined } } } as never,
+    input,
+  );
   const read = (number: number, { signal } = new AbortController()) =>
     readLog(new Uint8Array(32), number, Uint8Array.of(number), signal);
   for (let number = 0; number < 16; number++) {
