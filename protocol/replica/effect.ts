@@ -91,7 +91,12 @@ export type Effect =
     }
   | { readonly kind: 'execute'; readonly duty: Duty }
   /** These seats have voted for the latest result of a table, so they have its rows before it is final. */
-  | { readonly kind: 'certified'; readonly table: Uint8Array; readonly keys: readonly Hex[] }
+  | {
+      readonly kind: 'certified';
+      readonly table: Uint8Array;
+      readonly keys: readonly Hex[];
+      readonly value: Uint8Array | null;
+    }
   | { readonly kind: 'forget'; readonly key: string }
   | { readonly kind: 'notice'; readonly notice: Notice }
   | { readonly kind: 'wake'; readonly at: number };

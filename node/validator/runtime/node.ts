@@ -574,7 +574,7 @@ function perform(
       duties.execute(effect.duty);
       return;
     case 'certified':
-      tables.noteVoters(effect.table, effect.keys);
+      tables.noteCertified(effect);
       return;
     case 'forget':
       duties.forget(effect.key);

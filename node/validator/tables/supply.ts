@@ -3,6 +3,7 @@ import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { tableHolders } from '../../../protocol/ledger/tables/storing.ts';
+import { recent } from '../../../protocol/lru.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { boundedWork, isSliceOver, nextSlice } from '../../base/async.ts';
@@ -19,6 +20,8 @@ export const emptyBlobCid = blobCid(new Uint8Array(0));
 const requestCountMax = 6;
 /** The store checks the pages of one read without a pause. */
 const readCountMax = 256;
+/** Prefetched pages are needed within a block or two. */
+const prefetchedCountMax = 32;
 
 export type TableSupplyParts = {
   readonly shelf: TableShelf;
@@ -47,6 +50,8 @@ export type TableSupply = {
     limits: FetchTimeouts,
     take: (pages: readonly NamedPage[]) => Promise<void> | void,
   ) => Promise<void>;
+  /** Starts to fetch small blobs that `pages` will soon be asked for. If that fails, `pages` fetches them itself. */
+  readonly prefetch: (of: HeldTable, cids: readonly Uint8Array[], signal: AbortSignal) => void;
   /** Null for a page that no peer provides. Fetched pages are not stored. */
   readonly pages: (
     of: HeldTable,
@@ -119,9 +124,19 @@ export function tableSupply(
       blobs.release(cid);
     }
   };
+  const prefetched = recent<Uint8Array>(prefetchedCountMax);
   return {
     fetch,
     blob,
+    prefetch: (of, cids, signal) => {
+      const wanted = cids
+        .filter((cid) => !shelf.has(of.table, cid) && prefetched.get(leaseName(cid)) === undefined)
+        .map((cid) => ({ cid, prefix: null }));
+      if (wanted.length === 0) return;
+      fetch(of, wanted, { signal, fetchTimeoutMs: 0 }, (pages) => {
+        for (const { cid, bytes } of pages) prefetched.set(leaseName(cid), bytes);
+      }).catch(() => undefined);
+    },
     pages: async (of, wanted, limits) => {
       const found: (Uint8Array | null)[] = [];
       for (let at = 0; at < wanted.length; at += readCountMax) {
@@ -129,6 +144,8 @@ export function tableSupply(
         const cids = wanted.slice(at, at + readCountMax).map(({ cid }) => cid);
         found.push(...(await shelf.read(of.table, cids)));
       }
+      for (const [at, { cid }] of wanted.entries())
+        found[at] ??= prefetched.get(leaseName(cid)) ?? null;
       const missing = wanted.filter((_, at) => found[at] === null);
       if (missing.length === 0) return found;
       const fetched = new Map<Hex, Uint8Array>();

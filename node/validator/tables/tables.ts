@@ -19,11 +19,15 @@
  */
 
 import { sameBytes } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import { cidCodec, isCid } from '../../../protocol/merkle/blob.ts';
 import { rawCodec } from '../../../protocol/merkle/cid.ts';
+import type { Effect } from '../../../protocol/replica/effect.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
+import { patchOf } from '../../../protocol/table/encoding/rounds.ts';
 import { defaultScrubIntervalMs } from '../../base/defaults.ts';
 import type { Network } from '../../base/interfaces.ts';
 import { peerKeys, seatProof } from '../network/peers/seat-peers.ts';
@@ -32,7 +36,7 @@ import type { KeptPrograms } from '../runtime/machines/programs.ts';
 import { holderAsker } from './ask-holders.ts';
 import { createTableIndex } from './catalog.ts';
 import { conversionFollower } from './conversion.ts';
-import { type GroupSeats, groupSeats } from './group-seats.ts';
+import { groupSeats } from './group-seats.ts';
 import { startHolder, type TableHolder } from './holder.ts';
 import { inputPinner } from './input-pins.ts';
 import { openTableJournal, type TableJournalOptions } from './journal/journal.ts';
@@ -55,6 +59,11 @@ import { emptyBlobCid, readTimeoutMs, type TableSupplyParts, tableSupply } from 
 import { answerTrieRequest, isTrieRequest } from './trie/requests.ts';
 import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
 
+type CertifiedEffect = Extract<Effect, { readonly kind: 'certified' }>;
+
+/** Beside a longer log, a round trip hardly counts. */
+const prefetchedLogBytesMax = 16 * 1024;
+
 export type TableKeeping = {
   readonly face: NodeTables;
   readonly lane: TableLaneParts;
@@ -67,7 +76,7 @@ export type TableKeeping = {
     stateProof: JournalWriterParts['stateProof'],
   ) => void;
   readonly follow: (final: FinalView) => void;
-  readonly noteVoters: GroupSeats['note'];
+  readonly noteCertified: (certified: CertifiedEffect) => void;
   /** Answers a peer's request about pages. */
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
   readonly stop: () => Promise<void>;
@@ -284,6 +293,21 @@ function chainFollower(
   };
 }
 
+/**
+ * Gets the log and the patch of a small group in one request, while its certificate becomes final. The
+ * writer's outcomes, the journal and the trie then need no round trip for them.
+ */
+function prefetchOutput(tables: ConnectedTables, { table, value }: CertifiedEffect): void {
+  const { supply, index, signal } = tables;
+  const result = value && tryDecode(groupResultCodec, value);
+  const head = index.store().head(table).get();
+  if (result === null || head === null || result.log.bytes > prefetchedLogBytesMax) return;
+  const cids = [result.log.cid, patchOf(result)].filter(
+    (cid): cid is Uint8Array => cid !== null && isCid(cid) && cidCodec(cid) === rawCodec,
+  );
+  supply.prefetch({ table, adversary: head.adversary }, cids, signal);
+}
+
 export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
   const stopped = new AbortController();
   const late = { damagedCount: 0 } as LateParts;
@@ -302,7 +326,10 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     face,
     lane: { shelf, supply, keepings, tries, wrote: late.holder.look, running },
     noteKey: tables.index.noteKey,
-    noteVoters: tables.drawn.note,
+    noteCertified: (certified) => {
+      tables.drawn.note(certified.table, certified.keys);
+      prefetchOutput(tables, certified);
+    },
     answer: tables.answer,
     stop: async () => {
       stopped.abort();

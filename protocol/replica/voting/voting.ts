@@ -139,7 +139,7 @@ function adopt(state: ReplicaState, voting: Voting, signed: SignedOf<LaneCertifi
   }
   if (result.kind !== 'claim' || !rules.needsValue) return;
   const keys = result.voters.map(({ seat }) => hex(seats[seat]!.publicKey));
-  state.effects.push({ kind: 'certified', table, keys });
+  state.effects.push({ kind: 'certified', table, keys, value: result.value });
 }
 
 function certifiedClaim({ certificate }: Voting): LaneClaim | null {

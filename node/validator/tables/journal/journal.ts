@@ -12,7 +12,7 @@
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { crc32, gunzip, gzip } from 'node:zlib';
+import { crc32, gunzip, gzip, gzipSync } from 'node:zlib';
 import { mark } from '../../../../protocol/assert.ts';
 import { concatBytes, type Hex, hex, unhex } from '../../../../protocol/bytes.ts';
 import {
@@ -123,11 +123,17 @@ function matches({ checksum }: EntryKey, content: Uint8Array): boolean {
   return checksum === null || checksum === crc32(content);
 }
 
+/** A shorter input takes less time to compress than to hand to another thread. */
+const directGzipBytesMax = 4_096;
+
 /** A record's value is the length of its receipt, the receipt, and its input in gzip unless that was uploaded. */
 async function recordValue(receipt: Uint8Array, input: Uint8Array | null): Promise<Uint8Array> {
   const length = Buffer.alloc(4);
   length.writeUInt32BE(receipt.length);
-  return concatBytes(length, receipt, ...(input ? [await promisify(gzip)(input)] : []));
+  if (input === null) return concatBytes(length, receipt);
+  const packed =
+    input.length <= directGzipBytesMax ? gzipSync(input) : await promisify(gzip)(input);
+  return concatBytes(length, receipt, packed);
 }
 
 function recordParts({ value }: StoredEntry): { receipt: Uint8Array; packed: Uint8Array } {
