@@ -50,6 +50,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   definitions: async () => (await import('./tables/definitions.ts')).definitions,
   paymentsOverload: async () => (await import('./tables/payments-overload.ts')).paymentsOverload,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,
+  faults: async () => (await import('./tables/faults.ts')).faultyValidator,
   quietRules: async () => (await import('./tables/quiet-rules.ts')).quietRules,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,

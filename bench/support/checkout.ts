@@ -45,21 +45,27 @@ type Validators = Pick<Checkout, 'stop'> & {
   readonly pid: number;
 };
 
-/** @param rules - Default: the checkout's own default. */
+/**
+ * @param rules - Default: the checkout's own default.
+ * @param preload - A module that each process imports first.
+ */
 export async function startValidators(
   root: string,
   rules?: number,
   count = 4,
+  preload?: URL,
 ): Promise<Validators> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
   for (let left = 10 * count; left > 0; left--) await freePort();
   const words = `dev --processes --nodes ${count}${rules ? ` --rules ${rules}` : ''} --epoch 60min --api-port ${port + 2}`;
+  const env = { ...process.env };
+  if (preload) env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} --import ${preload}`;
   const dev = spawn(
     process.execPath,
     [join(root, 'node/anwansi.mjs'), ...words.split(' '), '--data-dir', join(directory, 'net')],
-    { stdio: ['ignore', 'pipe', 'ignore'] },
+    { stdio: ['ignore', 'pipe', 'ignore'], env },
   );
   const ended = once(dev, 'exit');
   const stop = async (): Promise<void> => {

@@ -20,7 +20,7 @@ type Scenario = {
 };
 
 /** Starts calls on a fixed schedule. A latency counts from when its call was due. */
-async function atRate(perSecond: number, ms: number, act: () => Promise<unknown>) {
+export async function atRate(perSecond: number, ms: number, act: () => Promise<unknown>) {
   const startMs = performance.now();
   const calls = Array.from({ length: Math.ceil((perSecond * ms) / 1_000) }, async (_, at) => {
     const dueMs = (1_000 * at) / perSecond;
@@ -34,10 +34,10 @@ async function atRate(perSecond: number, ms: number, act: () => Promise<unknown>
   };
 }
 
-async function alone({ send, cpuMs }: QuietSite) {
+export async function alone({ send, cpuMs }: QuietSite, ms = roundMs) {
   const before = cpuMs();
   const latencies: number[] = [];
-  const count = await keepUp(1, roundMs, async () => {
+  const count = await keepUp(1, ms, async () => {
     const startMs = performance.now();
     await send();
     latencies.push(performance.now() - startMs);
@@ -58,7 +58,7 @@ const healthy: readonly Scenario[] = [
     unit: 'ms',
     measure: ({ sendSigned }) => atRate(10, roundMs, sendSigned),
   },
-  { what: 'a lone transfer', unit: 'ms', measure: alone },
+  { what: 'a lone transfer', unit: 'ms', measure: (site) => alone(site) },
   {
     what: 'two transfers a second',
     unit: 'ms',
