@@ -9,6 +9,7 @@ import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { isClosed, rulesOnParent } from '../ledger/epochs/epoch-change.ts';
 import type { Seat } from '../ledger/genesis.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { pruneDisconnected } from './connections.ts';
 import { firstSafeViews } from './fence.ts';
 import { renumberPresence } from './presence.ts';
 import { type ReplicaRules, type ReplicaState, resetAgenda } from './state.ts';
@@ -94,6 +95,7 @@ export function enterEpoch(state: ReplicaState): boolean {
   const before = state.rules.ledger.seats;
   state.rules = { ...state.rules, ledger, engine, seat: engine.self };
   renumberPresence(state, before);
+  pruneDisconnected(state);
   state.closing = finalCertificate;
   const started = startEngine(engine, {
     now,

@@ -3,7 +3,11 @@ import { type Hex, hex } from '../../protocol/bytes.ts';
 import { type VoteKind, voteMessage } from '../../protocol/consensus/message.ts';
 import { type Digest, hash, zeroDigest } from '../../protocol/crypto/hash.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
-import { signedStatementCodec, statementMessage } from '../../protocol/job/statement.ts';
+import {
+  type Statement,
+  signedStatementCodec,
+  statementMessage,
+} from '../../protocol/job/statement.ts';
 import {
   type Header,
   headerHash,
@@ -33,7 +37,8 @@ export const roles = [
   'withholding',
   'forging',
 ] as const;
-export type Role = (typeof roles)[number];
+/** A `scripted` seat has the faults that its world's plan gives it. */
+export type Role = (typeof roles)[number] | 'scripted';
 
 /** The messages that a faulty seat sends to one listener instead of its honest message. */
 export type Speech = (topic: Topic, bytes: Uint8Array, listener: number) => readonly Uint8Array[];
@@ -97,10 +102,15 @@ function forger(keys: SeatKeys): Adversary {
 
 /**
  * Sends conflicting messages: two blocks in a view, both with an available body; Notar for both; Final
- * to some listeners and Skip to others; two commits. Half of the listeners receive the honest message
- * first, and the other half receive only the conflicting one.
+ * to some listeners and Skip to others; two commits; two answers in a certificate lane. Half of the
+ * listeners receive the honest message first, and the other half receive only the conflicting one.
+ * @param rebuild - Makes a second block with other items, if it can. Such a block is only pushed.
  */
-function equivocator(network: SimulatedNetwork, keys: SeatKeys): Adversary {
+export function equivocator(
+  network: SimulatedNetwork,
+  keys: SeatKeys,
+  rebuild: (header: Header) => SealedBlock | null = () => null,
+): Adversary {
   const twins = new Map<Hex, { block: Omit<SealedBlock, 'items'>; of: Hex }>();
   const twinOf = new Map<Hex, Digest>();
   const other = (topic: Topic, bytes: Uint8Array): Uint8Array | null => {
@@ -109,19 +119,16 @@ function equivocator(network: SimulatedNetwork, keys: SeatKeys): Adversary {
       return otherVote(message.ballot.vote, twinOf, network, keys);
     if (message?.topic === 'proposals') {
       const { header } = message.proposal;
-      const block = resealed({ ...header, timeMs: header.timeMs + 1 }, keys);
+      const rebuilt = rebuild(header);
+      const block = rebuilt ?? resealed({ ...header, timeMs: header.timeMs + 1 }, keys);
       const [of, twin] = [hex(headerHash(header)), headerHash(block.header)];
-      twins.set(hex(twin), { block, of });
       twinOf.set(of, twin);
+      if (rebuilt !== null) return pushedBlockCodec.encode({ block: rebuilt });
+      twins.set(hex(twin), { block, of });
       return announced(block, message);
     }
-    if (message?.topic === 'statements' && message.signed.statement.kind === 'commit') {
-      const { statement } = message.signed;
-      const changed = { ...statement, digest: hash('commit', statement.digest) };
-      const signature = keys.sign(statementMessage(changed, network.rules.network));
-      return signedStatementCodec.encode({ statement: changed, signature });
-    }
-    return null;
+    const changed = message?.topic === 'statements' && otherStatement(message.signed.statement);
+    return changed ? signedStatement(network, keys, changed) : null;
   };
   const others = new Map<Uint8Array, Uint8Array | null>();
   const speak: Speech = (topic, bytes, listener) => {
@@ -135,6 +142,22 @@ function equivocator(network: SimulatedNetwork, keys: SeatKeys): Adversary {
     return listener % 2 === 0 ? [bytes, said] : [said];
   };
   return { speak, twins };
+}
+
+function otherStatement(statement: Statement): Statement | null {
+  if (statement.kind === 'commit')
+    return { ...statement, digest: hash('commit', statement.digest) };
+  if (statement.kind !== 'vote') return null;
+  return { ...statement, answer: { kind: 'abstain', class: 'inadmissible' } };
+}
+
+export function signedStatement(
+  { rules }: SimulatedNetwork,
+  keys: SeatKeys,
+  statement: Statement,
+): Uint8Array {
+  const signature = keys.sign(statementMessage(statement, rules.network));
+  return signedStatementCodec.encode({ statement, signature });
 }
 
 type Vote = { kind: VoteKind; epoch: number; view: number; block: Digest; seat: number };

@@ -1,5 +1,6 @@
 /** Watches a simulated world and reports anything that the theorems forbid. */
-import { hex } from '../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../protocol/bytes.ts';
+import { signedStatementCodec } from '../../protocol/job/statement.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { headerHash } from '../../protocol/ledger/header.ts';
 import type { Effect, Notice } from '../../protocol/replica/effect.ts';
@@ -174,5 +175,37 @@ export function sizes(
     ['directed votes', state.sentVotes.size, 2 * open + 2],
     ['directed statements', state.sentStatements.size, 4_096],
     ['duties', state.duties.size, 4_096],
+    ['disconnected seats', state.disconnected.size, state.rules.ledger.seats.length],
+    ...votingSizes(state),
+  ];
+}
+
+/** What a replica holds about certificate lanes, counted from the messages themselves. */
+function votingSizes({ votings, final }: ReplicaState): ReturnType<typeof sizes> {
+  const early = [...votings.early.ofLane.values()].flatMap((ofLane) => [...ofLane.values()]);
+  const bySeat = Map.groupBy(early, ({ signed }) => signed.statement.seat);
+  const ahead = early.map(({ signed }) => signed.statement.base - final.header.height);
+  const lost = [...votings.lanes.values()].filter(
+    ({ earlyBlock, draw }) =>
+      earlyBlock !== null &&
+      draw.base === final.header.height &&
+      !sameBytes(earlyBlock, final.hash),
+  );
+  return [
+    ['certificate lanes', votings.lanes.size, 4_096],
+    ['lanes of lost forks', lost.length, 0],
+    ['draws with early messages', votings.early.ofLane.size, early.length],
+    ['early messages of other heights', ahead.filter((by) => by < 0 || by > 64).length, 0],
+    ...[...votings.lanes.values()].flatMap(({ votes, refused, seats }) => [
+      ['votes in a lane', votes.size, seats.length] as const,
+      ['refused seats in a lane', refused.size, seats.length] as const,
+    ]),
+    ...[...bySeat.values()].flatMap((messages) => {
+      const lengths = messages.map(({ signed }) => signedStatementCodec.encode(signed).length);
+      return [
+        ['early messages of a seat', messages.length, 256] as const,
+        ['early bytes of a seat', lengths.reduce((a, b) => a + b), 256 * 1_024] as const,
+      ];
+    }),
   ];
 }

@@ -5,16 +5,17 @@
  *
  * A seed decides everything. `mixed-clients.ts` and `mixed-decisions.ts` have the actors, and
  * `mixed-laws.ts` has the models of tokens, tables and machines.
- * The invariants of `checker.ts` and `epoch-laws.ts` apply too.
+ * The invariants of `checker.ts`, `epoch-laws.ts` and `certified-laws.ts` apply too.
  */
 
 import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, quickParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { defaultRules } from '../../protocol/versions.ts';
+import { defaultRules, latestRules } from '../../protocol/versions.ts';
 import { TableHost } from '../support/tables/model.ts';
 import type { Role } from './adversaries.ts';
+import { certifiedLaws } from './certified-laws.ts';
 import { epochLaws } from './epoch-laws.ts';
 import type { Machine } from './machine.ts';
 import {
@@ -32,7 +33,7 @@ import {
 } from './mixed-clients.ts';
 import { coOwners, voters } from './mixed-decisions.ts';
 import { MixedLaws } from './mixed-laws.ts';
-import { type Cut, loadTwin } from './mutant.ts';
+import { type Cut, loadMachine } from './mutant.ts';
 import { simulatedJob, simulatedNetwork } from './network.ts';
 import { chance } from './random.ts';
 import { shareBlocks } from './shared-blocks.ts';
@@ -44,6 +45,8 @@ export type MixedCase = {
   readonly seed: number;
   /** The version of the rules at genesis. */
   readonly version: number;
+  /** The version to which the network switches. */
+  readonly target: number;
   readonly weather: WeatherName;
   /** The behavior of the last of the four initial seats. A silent seat would prevent the rules change. */
   readonly role: Role | 'none';
@@ -91,6 +94,7 @@ export function mixedCaseOf(seed: number): MixedCase {
   return {
     seed,
     version: percent(25) ? 2 : 3 + (seed % 2),
+    target: seed % 4 < 2 ? defaultRules : latestRules(),
     weather: weatherNames[below(weatherNames.length)]!,
     role: roleNames[below(roleNames.length)]!,
     crashes: percent(35),
@@ -111,20 +115,19 @@ export async function smallPoolBuild(cuts: readonly Cut[] = []): Promise<Build> 
     text: 'pooledTransactionCountMax = 16 * blockTransactionCountMax',
     by: `pooledTransactionCountMax = ${smallCapacity}`,
   };
-  const files = ['boot', 'replica', 'validate-gossip', 'sync'].map((name) => `replica/${name}.ts`);
   return {
-    machine: await loadTwin<Machine>([shrink, shareBlocks, ...cuts], files, ['replica']),
+    machine: await loadMachine([shrink, shareBlocks, ...cuts], ['replica']),
     capacity: smallCapacity,
   };
 }
 
-/** Makes every node signal at boot that its operator is ready for the default rules. */
-function readyMachine(machine: Machine): Machine {
+/** Makes every node signal at boot that its operator is ready for a version of the rules. */
+function readyMachine(machine: Machine, version: number): Machine {
   return {
     ...machine,
     boot: (setup, kept, now) => {
       const booted = machine.boot(setup, kept, now);
-      const ready = machine.step(booted.state, { kind: 'ready', now, version: defaultRules });
+      const ready = machine.step(booted.state, { kind: 'ready', now, version });
       return { state: ready.state, effects: [...booted.effects, ...ready.effects] };
     },
   };
@@ -155,7 +158,8 @@ function planOf(one: MixedCase, { machine }: Build): Plan {
     newcomers: 1,
     weather: weathers[one.weather],
     roles: new Map(role === 'none' ? [] : [[seats - 1, role]]),
-    machine: readyMachine(machine),
+    machine: readyMachine(machine, one.target),
+    reportsConnections: one.target > defaultRules,
     genesis: {
       epochMs,
       leastBond: 1_000n,
@@ -238,6 +242,7 @@ export function runMixed(
   const { violate, violations } = world.checker;
   const laws = new MixedLaws(world, host);
   const epochs = epochLaws(world, 1_000n);
+  const certified = certifiedLaws(world, runTask);
   const scene = sceneOf({
     world,
     laws,
@@ -271,11 +276,12 @@ export function runMixed(
     crashes: world.crashes,
     partitions: Number(world.elapsedMs > (plan.partition?.fromMs ?? Infinity)),
     lies,
-    switches: Number(laws.top.header.version === defaultRules),
+    switches: Number(laws.top.header.version === one.target),
     seatChanges: epochs.counts().changes,
     convictions: epochs.counts().convictions,
     messages: laws.applied(),
     groupedOrders: laws.groupedOrders,
+    certificates: certified.accepted,
     ...scene.counts,
   };
   for (const end of laws.ends) counts[`batches ${end}`] = (counts[`batches ${end}`] ?? 0) + 1;

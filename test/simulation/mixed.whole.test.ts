@@ -34,6 +34,7 @@ test('mixed worlds have no violation', () => {
     seatChanges: 40,
     messages: 60,
     groupedOrders: 120,
+    certificates: 40,
     'batches done': 36,
     'batches TABLE_SENT_REFUSED': 1,
     jobs: 6,
@@ -65,6 +66,7 @@ describe('planted bugs are caught', () => {
   const calm: MixedCase = {
     seed: 1,
     version: 3,
+    target: 6,
     weather: 'calm',
     role: 'none',
     crashes: false,

@@ -11,13 +11,24 @@ export type Cut = { readonly file: string; readonly text: string; readonly by: s
 /** The folders that are copied, so that all of them see a replacement in any of them. */
 const replicaFolders = ['consensus', 'lane', 'machine', 'ledger', 'replica'];
 
+/** The files that export the functions of a machine. */
+export const machineFiles = ['boot', 'replica', 'validate-gossip', 'sync'].map(
+  (name) => `replica/${name}.ts`,
+);
+
 /**
  * Loads the replica with the replacements applied.
  * @throws if the source no longer contains the text to replace.
  */
-export async function loadMachine(cuts: readonly Cut[]): Promise<Machine> {
-  const files = ['boot', 'replica', 'validate-gossip', 'sync'].map((name) => `replica/${name}.ts`);
-  const { boot, step, judgeGossip, serveFromMemory } = await loadTwin<Machine>(cuts, files);
+export async function loadMachine(
+  cuts: readonly Cut[],
+  layers: readonly string[] = replicaFolders,
+): Promise<Machine> {
+  const { boot, step, judgeGossip, serveFromMemory } = await loadTwin<Machine>(
+    cuts,
+    machineFiles,
+    layers,
+  );
   return { boot, step, judgeGossip, serveFromMemory };
 }
 

@@ -168,6 +168,7 @@ describe('tables and machines', () => {
   const one: MixedCase = {
     seed: 1,
     version: 6,
+    target: 6,
     weather: 'calm',
     role: 'lying',
     crashes: false,

@@ -14,7 +14,7 @@ import { isCollectorSize } from '../../protocol/replica/presence.ts';
 import { routeReviewMs } from '../../protocol/replica/routes.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
 import { judgeGossip, judgeRules } from '../../protocol/replica/validate-gossip.ts';
-import { adversary, type Role } from './adversaries.ts';
+import { type Adversary, adversary, type Role } from './adversaries.ts';
 import { type Checker, checker } from './checker.ts';
 import { emptyDisk, type Forgets, keptOn, store } from './disk.ts';
 import { type Behaviour, type Lie, simulateLane } from './lane.ts';
@@ -44,6 +44,10 @@ export type Plan = {
   readonly weather: Weather;
   /** Role of each faulty seat; the others are honest. */
   readonly roles?: ReadonlyMap<number, Role>;
+  /** Alters the outgoing messages of a `scripted` seat. */
+  readonly script?: (seat: number, network: SimulatedNetwork) => Adversary | null;
+  /** Whether hosts tell their replicas that a machine has stopped or started, after one message's delay. */
+  readonly reportsConnections?: boolean;
   readonly chaos?: Chaos;
   readonly partition?: Partition;
   /** The maximum offset of each clock. */
@@ -118,7 +122,10 @@ export class World {
       return {
         seat,
         role,
-        tongue: adversary(role, this.network, this.network.keys(seat)),
+        tongue:
+          role === 'scripted'
+            ? plan.script!(seat, this.network)
+            : adversary(role, this.network, this.network.keys(seat)),
         disk: emptyDisk(),
         clients: [],
         state: null,
@@ -234,11 +241,34 @@ export class World {
       this.#step(node, { kind: 'heard', now: this.#clock(node), topic, bytes, from: 'stranger' });
   }
 
+  /** Sends a statement from one machine to another, past the sender's replica. */
+  whisper(from: SimNode, to: SimNode, bytes: Uint8Array): void {
+    this.#transport.send(from, to, () => this.#hear(to, 'statements', bytes, from));
+  }
+
+  /** Tells a replica that its operator is ready for a version of the rules. */
+  ready(node: SimNode, version: number): void {
+    this.#step(node, { kind: 'ready', now: this.#clock(node), version });
+  }
+
+  /** Tells a replica that its connection to a machine has broken, or is open again. */
+  report(node: SimNode, about: number, isOpen: boolean): void {
+    const key = this.network.keys(about).publicKey;
+    this.#step(node, { kind: 'connection', now: this.#clock(node), key, isOpen });
+  }
+
+  #reportToPeers(node: SimNode, isOpen: boolean): void {
+    if (!this.#plan.reportsConnections) return;
+    for (const peer of this.nodes)
+      if (peer !== node)
+        this.#during(peer, this.#plan.weather.delayMinMs, () =>
+          this.report(peer, node.seat, isOpen),
+        );
+  }
+
   crash(node: SimNode): void {
     if (node.state === null) return;
-    node.state = null;
-    node.life += 1;
-    node.wakeAt = Number.POSITIVE_INFINITY;
+    this.bury(node);
     this.crashes += 1;
     this.#at(100 + this.#crashes.below(1_500), () => this.#boot(node));
   }
@@ -248,6 +278,7 @@ export class World {
     node.state = null;
     node.life += 1;
     node.wakeAt = Number.POSITIVE_INFINITY;
+    this.#reportToPeers(node, false);
   }
   raise(node: SimNode): void {
     this.#boot(node);
@@ -270,6 +301,7 @@ export class World {
       this.#clock(node),
     );
     node.state = state;
+    this.#reportToPeers(node, true);
     this.#perform(node, effects);
     for (const signed of node.clients)
       this.#step(node, { kind: 'submitted', now: this.#clock(node), signed });

@@ -67,9 +67,10 @@ function votingOf(state: ReplicaState, chain: ChainState, found: FoundLane): Vot
     rules: certifiedRulesOf(job, record, lane, { ...ledger, id: ledger.network, seats }),
     draw,
     seats,
+    height: chain.header.height,
     earlyBlock,
     votes: new Map(),
-    checked: new Set<number>(),
+    refused: new Set<number>(),
     certificate: null,
   };
   return { ...voting, own: ownPartOf(state, voting, { chain, record, task }) };
@@ -118,6 +119,7 @@ function ownPartOf(
     result: null,
     extra: 0,
     waitMs: null,
+    hasAllVotes: false,
     pauseMs: halfWindowMs,
     at: { drawn: now, extend: now + halfWindowMs, restart: null, certify: null, send: null },
   };

@@ -25,7 +25,8 @@ import type { OwnPart, Voting } from './state.ts';
 
 /** This many voters send a certificate without waiting, so that one faulty voter delays nothing. */
 const promptVoterCount = 2;
-const pauseMsMax = 8_000;
+/** A lane that an outage has interrupted needs several repetitions in the rest of its life. */
+const pauseMax = { ms: 8_000, lifeParts: 8 };
 
 function signed<Message extends LaneMessage>(
   { rules }: ReplicaState,
@@ -78,7 +79,7 @@ function send(
     to === null ? { kind: 'publish', topic, bytes } : { kind: 'send', topic, to, bytes },
   );
   own.at.send = state.now + own.pauseMs;
-  own.pauseMs = Math.min(2 * own.pauseMs, pauseMsMax);
+  own.pauseMs = Math.min(2 * own.pauseMs, pauseMax.ms, Math.ceil(own.lifeMs / pauseMax.lifeParts));
 }
 
 /** The first pause before a certificate is passed on, which is as long as a sender gets for each place. */

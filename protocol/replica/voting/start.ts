@@ -78,6 +78,11 @@ function extend(
     own.waitMs = Math.max(waitMsMin, now - at.drawn, recent[recent.length >> 1] ?? 0);
     at.extend = now + own.waitMs;
   }
+  // Their certificate needs one more hop.
+  if (own.waitMs !== null && awaited.length === 0 && !own.hasAllVotes) {
+    own.hasAllVotes = true;
+    at.extend = now + own.waitMs;
+  }
   const everyoneAt = at.drawn + Math.floor(own.lifeMs / lifeParts);
   at.extend = Math.min(at.extend, everyoneAt);
   if (now < at.extend) return;

@@ -18,11 +18,13 @@ export type Voting = {
   readonly rules: CertifiedRules;
   readonly draw: CertifiedDraw;
   readonly seats: readonly Seat[];
+  /** The height of the block in which we found it. The final block of that height shows whether its fork won. */
+  readonly height: number;
   /** The hash of the block that ordered and drew the task, whose state does not have the lane yet. */
   readonly earlyBlock: Uint8Array | null;
   readonly votes: Map<number, Pick<LaneVote, 'answer'> & { readonly signature: Uint8Array }>;
-  /** The seats from which we have checked a certificate. */
-  readonly checked: Set<number>;
+  /** The seats that have signed an invalid certificate. We check no more of theirs. */
+  readonly refused: Set<number>;
   certificate: SignedOf<LaneCertificate> | null;
   /** Null if we have no seat in the lane. */
   readonly own: OwnPart | null;
@@ -40,6 +42,8 @@ export type OwnPart = {
   extra: number;
   /** The wait before `extra` grows; null until a seat that should run has voted. */
   waitMs: number | null;
+  /** Whether all seats that should run have voted, which has restarted the wait. */
+  hasAllVotes: boolean;
   /** The pause after our next message. */
   pauseMs: number;
   /** Times on our clock. */

@@ -70,7 +70,11 @@ export function learnCertificates(state: ReplicaState, items: readonly Uint8Arra
   } of statementsIn(items)) {
     const voting = statement.kind === 'certify' && state.votings.lanes.get(keyOf(statement));
     if (!voting) continue;
-    if (voting.certificate === null) adopt(state, voting, { statement, signature });
+    // A block can have another claim than the certificate that we know, which our operator must hear of.
+    const { result } = statement;
+    const known = certifiedClaim(voting);
+    const isOtherClaim = result.kind === 'claim' && !(known && sameClaim(known, result.claim));
+    if (voting.certificate === null || isOtherClaim) adopt(state, voting, { statement, signature });
     noteStrikes(state, voting, statement);
   }
 }
@@ -103,7 +107,7 @@ function record(
   voting: Voting,
   { statement, signature }: SignedOf<LaneMessage>,
 ): boolean {
-  const { rules, draw, votes, checked, certificate, own } = voting;
+  const { rules, draw, votes, refused, certificate, own } = voting;
   const { seat } = statement;
   if (statement.kind === 'vote') {
     const known = votes.get(seat)?.answer;
@@ -119,11 +123,11 @@ function record(
   const isBetter =
     certificate === null ||
     (certificate.statement.result.kind === 'abstain' && statement.result.kind === 'claim');
-  if (!isBetter || checked.has(seat) || !rules.isSigned(statement, signature)) return false;
-  checked.add(seat);
-  if (certificateFault(rules, draw, statement) !== null) return false;
-  adopt(state, voting, { statement, signature });
-  return true;
+  if (!isBetter || refused.has(seat) || !rules.isSigned(statement, signature)) return false;
+  const isValid = certificateFault(rules, draw, statement) === null;
+  if (isValid) adopt(state, voting, { statement, signature });
+  else refused.add(seat);
+  return isValid;
 }
 
 function adopt(state: ReplicaState, voting: Voting, signed: SignedOf<LaneCertificate>): void {
@@ -242,7 +246,7 @@ export function pruneVotings(state: ReplicaState): void {
   votings.finalityMs = [...votings.finalityMs, now - state.finalArrivedMs].slice(-finalityCount);
   dropEarlyBelow(votings.early, final.header.height);
   for (const voting of votings.lanes.values()) {
-    if (final.header.height <= voting.draw.base || canClose(voting, final)) continue;
+    if (final.header.height < voting.height || canClose(voting, final)) continue;
     votings.lanes.delete(voting.key);
     votings.ending = null;
     const { own } = voting;
@@ -255,7 +259,8 @@ export function pruneVotings(state: ReplicaState): void {
         claim: certifiedClaim(voting),
         untilMs: now + stragglerMs,
       });
-      wakeBy(state, now + stragglerMs);
     } else state.effects.push({ kind: 'forget', key: voting.key });
+    // Another lane of the job may have been waiting for this execution.
+    if (own.execution === 'running') wakeBy(state, now);
   }
 }
