@@ -45,11 +45,12 @@ test('worlds with every conduct, crashes, partitions and switches of the rules h
   expect(cases.some(({ partition }) => partition)).toBe(true);
 });
 
+/** The attack must also win a race against the honest certificate, as it does in about one world of thirteen. */
 const twinCases = (count: number): CertifiedCase[] =>
   seedsUpTo(count).map((seed) => ({ ...calmCase, seed, writes: 6, faulty: ['twinning'] }));
 
 test('a leader gains nothing from two blocks whose groups have one job id and different orders', () => {
-  const cases = twinCases(rounds(200, 3));
+  const cases = twinCases(rounds(200, 30));
   expect(countsOf(cases).twinGroups).toBeGreaterThanOrEqual(cases.length / 2);
 });
 
@@ -111,7 +112,7 @@ describe('the invariants catch', () => {
           by: 'blockHash: network, wave: 0',
         },
       ],
-      cases: twinCases(12),
+      cases: twinCases(120),
       pattern: /^claims: a group /,
     },
     {
