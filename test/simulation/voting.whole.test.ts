@@ -7,6 +7,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
 import {
   type CertifiedResult,
+  fitsStatement,
   type LaneMessage,
   statementMessage,
   type VoteAnswer,
@@ -14,8 +15,10 @@ import {
 import { assembleAbstention, assembleClaim } from '../../protocol/lane/certified/assemble.ts';
 import { answerFor, laneVote } from '../../protocol/lane/certified/certificate.ts';
 import { quickParameters } from '../../protocol/ledger/genesis.ts';
+import { ledgerValueBytesMax } from '../../protocol/params.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import type { Voting } from '../../protocol/replica/voting/state.ts';
+import { followAll } from '../../protocol/replica/voting/voting.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { signedStatement } from './adversaries.ts';
 import { sizes } from './checker.ts';
@@ -218,6 +221,31 @@ describe('sending', () => {
     tell(writes, seat, certificateOf(voting, (seat + 1) % 4, claimed(writes, voting)));
     expect(writes.finish()).toEqual(['done']);
     expect(writes.ended[0]!.certified![0]!.log).toMatchObject([{ seat }]);
+  });
+
+  test('a certificate of the maximum length is passed on by a seat whose number needs more bytes', () => {
+    const writes = start();
+    writes.workMs = () => stalledMs;
+    const voting = writes.open();
+    writes.pass(4 * hopMs);
+    const result = claimed(writes, voting);
+    // Only a network of about 700 seats has so many voters, so this lane is changed by hand.
+    const voters = new Array(250).fill(result.voters[0]);
+    const withValue = (bytes: number) =>
+      certificateOf(voting, 3, { ...result, voters, value: new Uint8Array(bytes) });
+    let bytes = ledgerValueBytesMax;
+    expect(fitsStatement(withValue(bytes))).toBe(false);
+    while (!fitsStatement(withValue(bytes))) bytes -= 1;
+    const certificate = { statement: withValue(bytes), signature: new Uint8Array(64) };
+    const state = writes.world.nodes[0]!.state!;
+    const { duty, at } = voting.own!;
+    const own = { ...voting.own!, duty: { ...duty, seat: 300 }, at: { ...at, send: state.now } };
+    state.votings.lanes.set(voting.key, { ...voting, certificate, own });
+    followAll(state);
+    const sent = state.effects.flatMap((effect) =>
+      effect.kind === 'publish' ? laneMessageOf(effect.topic, effect.bytes) : [],
+    );
+    expect(sent.map((signed) => signed?.statement.seat)).toEqual([3]);
   });
 
   test('with collectors, votes go to twice the seats of the lane, and nothing is gossiped', () => {

@@ -151,7 +151,7 @@ export function passOn(
   state: ReplicaState,
   voting: Voting,
   own: OwnPart,
-  { result }: LaneCertificate,
+  known: SignedOf<LaneCertificate>,
 ): void {
   if (own.at.send === null || state.now < own.at.send) return;
   const tip = chainAt(state, parentOf(state.engine)?.id ?? state.finalRef.id) ?? state.final;
@@ -160,5 +160,7 @@ export function passOn(
     return;
   }
   mark('VT9');
-  send(state, own, signed(state, certificateOf(voting, own, result)), null);
+  const ours = certificateOf(voting, own, known.statement.result);
+  // Our seat's number can need more bytes than the sender's, which may have used the last byte.
+  send(state, own, fitsStatement(ours) ? signed(state, ours) : known, null);
 }

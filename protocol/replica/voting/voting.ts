@@ -195,7 +195,7 @@ export function noteLaneOutcome(state: ReplicaState, key: string, outcome: LaneO
 function follow(state: ReplicaState, voting: Voting, hasNewVote = false): void {
   const { own } = voting;
   if (own === null) return;
-  if (voting.certificate !== null) passOn(state, voting, own, voting.certificate.statement);
+  if (voting.certificate !== null) passOn(state, voting, own, voting.certificate);
   else {
     considerStart(state, voting, own);
     const sent = sendVoteOrCertificate(state, voting, own, hasNewVote);
