@@ -22,6 +22,8 @@ const requestCountMax = 6;
 const readCountMax = 256;
 /** Prefetched pages are needed within a block or two. */
 const prefetchedCountMax = 32;
+/** A node that catches up learns hundreds of certificates at once, and needs its peers for the blocks. */
+const prefetchCountMax = 8;
 
 export type TableSupplyParts = {
   readonly shelf: TableShelf;
@@ -125,6 +127,7 @@ export function tableSupply(
     }
   };
   const prefetched = recent<Uint8Array>(prefetchedCountMax);
+  let prefetchCount = 0;
   return {
     fetch,
     blob,
@@ -132,10 +135,15 @@ export function tableSupply(
       const wanted = cids
         .filter((cid) => !shelf.has(of.table, cid) && prefetched.get(leaseName(cid)) === undefined)
         .map((cid) => ({ cid, prefix: null }));
-      if (wanted.length === 0) return;
+      if (wanted.length === 0 || prefetchCount >= prefetchCountMax) return;
+      prefetchCount += 1;
       fetch(of, wanted, { signal, fetchTimeoutMs: 0 }, (pages) => {
         for (const { cid, bytes } of pages) prefetched.set(leaseName(cid), bytes);
-      }).catch(() => undefined);
+      })
+        .catch(() => undefined)
+        .finally(() => {
+          prefetchCount -= 1;
+        });
     },
     pages: async (of, wanted, limits) => {
       const found: (Uint8Array | null)[] = [];

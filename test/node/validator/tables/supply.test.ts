@@ -42,3 +42,22 @@ test.each<[string, PageFetcher, number]>([
   }
   expect(count).toBe(expectedCount);
 });
+
+test('a node that catches up has few prefetches at once, and starts more when those have ended', async () => {
+  const answers: (() => void)[] = [];
+  const fetchPages: PageFetcher = ({ cids: asked }) =>
+    new Promise((resolve) => answers.push(() => resolve(asked.map(() => null))));
+  const supply = tableSupply({
+    shelf: { has: () => false },
+    fetchPages,
+    rules: () => rules,
+  } as unknown as TableSupplyParts);
+  for (const _ of [0, 1]) {
+    for (let group = 0; group < 500; group++)
+      supply.prefetch(of, [blobCid(utf8(`${group}`))], signal);
+    await wait(0);
+    expect(answers.length).toBe(8);
+    for (const end of answers.splice(0)) end();
+    await wait(0);
+  }
+});
