@@ -103,6 +103,7 @@ export function nextAttempt(attempt: WriteAttempt, outcome: AttemptOutcome): Wri
     case 'order-refused':
       return afterRefusal(attempt, outcome);
     case 'order-ended':
+      if (hasSpentBudget(attempt, outcome)) return null;
       return attempt.hasId ? afterOrderWithId(attempt, outcome) : afterOrder(attempt, outcome);
     case 'bulk-ended':
       return resend(attempt, outcome.code);
@@ -127,6 +128,12 @@ function afterRefusal(
   // A refusal may be due to a cached head, so only one with a fresh head counts.
   if (isHeadFresh && !followsNewProgram) return null;
   return { ...attempt, refusedCount: refusedCount + 1, pauseMs: 0 };
+}
+
+/** An order that expires can pay its whole budget. The next could only pay a fee, and report another failure. */
+function hasSpentBudget({ budget }: WriteAttempt, outcome: OrderEnded): boolean {
+  const { code, workCost, isRepeated } = outcome;
+  return code === 'TABLE_JOB_FAILED' && !isRepeated && workCost > 0n && workCost === budget;
 }
 
 function afterOrder(attempt: WriteAttempt, outcome: OrderEnded): WriteAttempt | null {

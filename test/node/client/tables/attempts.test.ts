@@ -132,6 +132,8 @@ test.each<[string, Partial<WriteAttempt>, AttemptOutcome, number]>([
   ['a writer waits for room', { caller: 'writer' }, refused('TABLE_BUSY'), busyRetries.count],
   ['a small order becomes large, and then bulk', {}, ended('TABLE_NOT_SMALL'), 2],
   ['a chosen budget is final', { budget: 9n }, ended('TABLE_BUDGET'), 0],
+  ['an id stops when its budget is spent', { hasId: true, budget: 2n }, ended(outage), 1],
+  ['a writer stops when its budget is spent', { caller: 'writer', budget: 1n }, ended(outage), 0],
   ['a writer splits its pack', { caller: 'writer', messageCount: 2 }, ended('TABLE_NOT_SMALL'), 0],
 ])('%s', (_title, terms, outcome, expectedCount) => {
   let attempt: WriteAttempt | null = { ...starts[0]!, ...terms };
