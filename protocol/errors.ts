@@ -18,6 +18,27 @@ export abstract class ProtocolError<D extends ErrorDetail = ErrorDetail> extends
   }
 }
 
+type ErrorClass<E extends Error> = abstract new (...args: never[]) => E;
+
+/** Returns null if `work` throws an error of this class, and rethrows any other. */
+export function unlessThrown<T>(kind: ErrorClass<Error>, work: () => T): T | null {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof kind) return null;
+    throw error;
+  }
+}
+
+/** Returns null if `work` throws anything. */
+export function tryOrNull<T>(work: () => T): T | null {
+  try {
+    return work();
+  } catch {
+    return null;
+  }
+}
+
 /** A table from each error code to a function that builds the message from the error's fields. */
 export type MessageTable = Readonly<Record<string, (fields: never) => string>>;
 

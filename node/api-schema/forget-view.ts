@@ -7,6 +7,7 @@ import { fixedBytes, list, struct } from '../../protocol/codec/schema.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { signedMessage, verifySignature } from '../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../protocol/crypto/suite.ts';
+import { tryOrNull } from '../../protocol/errors.ts';
 import { digestBytes, publicKeyBytes, signatureBytes } from '../../protocol/params.ts';
 
 export const forgetJobCountMax = 1_024;
@@ -119,15 +120,11 @@ export function readReport(
   const text = answer.subarray(publicKeyBytes + signatureBytes);
   if (text.length === 0 || !verifySignature(key, reportMessage(request, text, network), signature))
     return null;
-  try {
-    return {
-      ...forgetReportSchema.parse(JSON.parse(new TextDecoder().decode(text))),
-      key: hex(key),
-      signed: hex(answer),
-    };
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => ({
+    ...forgetReportSchema.parse(JSON.parse(new TextDecoder().decode(text))),
+    key: hex(key),
+    signed: hex(answer),
+  }));
 }
 
 /** Replaces what a node says about each validator by what that validator has signed. */

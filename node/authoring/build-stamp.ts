@@ -6,6 +6,7 @@ import { readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
+import { tryOrNull } from '../../protocol/errors.ts';
 import { AuthoringError } from '../program/error.ts';
 import { exportsTransact } from '../sandbox/executor/program.ts';
 import { definitionSources } from './javascript/definition-module.ts';
@@ -89,19 +90,10 @@ async function sourcesHash(project: Project): Promise<string> {
   return hash.digest('hex');
 }
 
-/** Parses JSON; null if it is invalid. */
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return null;
-  }
-}
-
 /** Why a module is outdated; null if it is up to date, as far as that can be determined. */
 async function staleness(project: Project): Promise<string | null> {
   const text = await readFile(stampPath(project), 'utf8').catch(() => '');
-  const stamp = stampSchema.safeParse(parsed(text)).data;
+  const stamp = stampSchema.safeParse(tryOrNull(() => JSON.parse(text))).data;
   if (stamp !== undefined && stamp.module === sha256(await readFile(project.target))) {
     if (stamp.sources !== (await sourcesHash(project)))
       return `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;

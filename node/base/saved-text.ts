@@ -1,18 +1,16 @@
 /** Reads short strings that users save or paste, such as keys, tokens and settings. */
 import { concatBytes, unhex } from '../../protocol/bytes.ts';
+import { unlessThrown } from '../../protocol/errors.ts';
 import { InputError } from '../../protocol/input/error.ts';
 import { TextReader } from '../../protocol/input/text.ts';
 
 /** Decodes a UTF-8 or UTF-16 file, with LF line endings and no byte order mark; null for other bytes. */
 export function savedText(bytes: Uint8Array): string | null {
   const reader = new TextReader();
-  try {
+  return unlessThrown(InputError, () => {
     const lines = concatBytes(reader.push(bytes), reader.finish());
     return reader.notes().length > 0 ? null : new TextDecoder().decode(lines);
-  } catch (error) {
-    if (error instanceof InputError) return null;
-    throw error;
-  }
+  });
 }
 
 /** Normalizes hexadecimal text: lowercase, without `0x`, `\x`, whitespace, quotes or a final ellipsis. */

@@ -11,6 +11,7 @@ import {
   sha512Of,
 } from '../../protocol/crypto/point.ts';
 import { candidateOf, challengeOf, outputOf, proofParts } from '../../protocol/crypto/vrf.ts';
+import { tryOrNull } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
 import { publicKeyBytes, signatureBytes, vrfProofBytes } from '../../protocol/params.ts';
 import { type CurveLibrary, identity } from './crypto.ts';
@@ -37,18 +38,10 @@ export const requireSodium = (): SodiumAddon => createRequire(import.meta.url)('
 
 /** Null if the addon is missing, is not built for this system, or verifies by a different rule. */
 export function openSodium(load: () => SodiumAddon = requireSodium): CurveLibrary | null {
-  return unlessRefused(() => {
+  return tryOrNull(() => {
     const addon = load();
     return isExact(addon) ? sodiumLibrary(addon) : null;
   });
-}
-
-function unlessRefused<T>(work: () => T): T | null {
-  try {
-    return work();
-  } catch {
-    return null;
-  }
 }
 
 /** Arithmetic on encoded points. Multiplication takes points of prime order and scalars below L. */
@@ -97,7 +90,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
 
   /** A point multiplied by 1, 2, 4 and 8; null unless the bytes are its canonical encoding. */
   const doublings = (text: Uint8Array): readonly Uint8Array[] | null => {
-    const points = [unlessRefused(() => add(text, identity))];
+    const points = [tryOrNull(() => add(text, identity))];
     if (points[0] === null || !sameBytes(points[0]!, text)) return null;
     while (points.length < 4) points.push(add(points.at(-1)!, points.at(-1)!));
     return points as Uint8Array[];
@@ -114,7 +107,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
     if (key.length !== publicKeyBytes || sameBytes(key, identity)) return false;
     const name = hex(key);
     if (knownKeys.get(name)) return true;
-    if (!unlessRefused(() => sameBytes(add(times(order - 1n, key), key), identity))) return false;
+    if (!tryOrNull(() => sameBytes(add(times(order - 1n, key), key), identity))) return false;
     knownKeys.set(name, true);
     return true;
   };

@@ -1,4 +1,6 @@
 /** Makes untrusted text safe to print: no control characters, limited length. */
+import { tryOrNull } from '../../protocol/errors.ts';
+
 /** Removes line breaks, escape sequences and bidirectional marks, and truncates to `lengthMax`. */
 export function plainText(text: string, lengthMax: number): string {
   return cutText(text.replace(/[\p{Cc}\p{Cf}\u2028\u2029]+/gu, ' ').trim(), lengthMax);
@@ -84,11 +86,7 @@ export function withoutControls(line: string): string {
 
 /** The text of UTF-8 bytes; null if they are invalid. */
 export function utf8Text(bytes: Uint8Array): string | null {
-  try {
-    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes));
 }
 
 /** Puts untrusted text on one line, with its invisible characters escaped. */

@@ -3,7 +3,7 @@
  *
  * A built program gets the same exports from `node/authoring/javascript/definition-module.ts`.
  */
-import { ProtocolError } from '../../protocol/errors.ts';
+import { ProtocolError, unlessThrown } from '../../protocol/errors.ts';
 import {
   checkOpening as checkValidOpening,
   type FieldOpening,
@@ -26,10 +26,8 @@ export function checkOpening(
   stored: unknown,
   opening: unknown,
 ): opening is FieldOpening {
-  try {
-    return checkValidOpening(place, stored, opening as FieldOpening);
-  } catch (error) {
-    if (error instanceof ProtocolError) return false;
-    throw error;
-  }
+  return (
+    unlessThrown(ProtocolError, () => checkValidOpening(place, stored, opening as FieldOpening)) ??
+    false
+  );
 }

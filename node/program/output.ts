@@ -1,6 +1,7 @@
 /** A program's declared output kind, and the listing format for results that contain files. */
 
 import { concatBytes, lineFeed, utf8 } from '../../protocol/bytes.ts';
+import { unlessThrown } from '../../protocol/errors.ts';
 import { formSection } from '../../protocol/input/form.ts';
 import { ProgramError } from '../../protocol/wasm/error.ts';
 import { readModule } from '../../protocol/wasm/sections.ts';
@@ -22,14 +23,11 @@ export function withSection(module: Uint8Array, name: string, text: string): Uin
 
 /** The text of a custom section; null unless the bytes are a module with exactly one such section. */
 export function sectionText(module: Uint8Array, name: string): string | null {
-  try {
+  return unlessThrown(ProgramError, () => {
     const [section, second] = readModule(module).customs.filter((one) => one.name === name);
     if (section === undefined || second !== undefined) return null;
     return new TextDecoder().decode(module.subarray(section.start, section.end));
-  } catch (error) {
-    if (error instanceof ProgramError) return null;
-    throw error;
-  }
+  });
 }
 
 export function packOutput(program: Uint8Array, kind: OutputKind): Uint8Array {

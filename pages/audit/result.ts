@@ -4,6 +4,7 @@ import { unmistakable, utf8Text, valueText } from '../../node/base/text.ts';
 import { formatResult } from '../../node/engines/sql/format.ts';
 import type { SqlResult } from '../../node/engines/sql/result.ts';
 import type { OpenedField } from '../../node/verifier/tables/openings.ts';
+import { tryOrNull } from '../../protocol/errors.ts';
 import { count, element, section, visible } from '../elements.ts';
 import { tableView } from './table.ts';
 
@@ -157,11 +158,7 @@ function jsonOf(text: string): Container | null {
   if (!/^\s*[[{]/.test(text)) return null;
   const keep = (_: string, value: unknown, context?: { readonly source?: string }): unknown =>
     typeof value === 'number' ? new WrittenNumber(context?.source ?? String(value)) : value;
-  try {
-    return JSON.parse(text, keep);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => JSON.parse(text, keep));
 }
 
 function tree(name: string | null, value: unknown, depth = 0): HTMLElement {

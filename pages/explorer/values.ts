@@ -1,6 +1,7 @@
 /** Decides how the values of rows and messages are presented. Anyone can have written them. */
 import type { SentMessage } from '../../node/client/feed/one-version.ts';
 import { outcomeOfMessage } from '../../node/client/tables/text.ts';
+import { tryOrNull } from '../../protocol/errors.ts';
 import { parseJson } from '../../protocol/json.ts';
 import { timeMsMax } from '../../protocol/params.ts';
 
@@ -31,11 +32,7 @@ export function claimedRequest(message: string): ClaimedRequest | null {
   const { body, deadlineMs } = Object(signed);
   const isTime = Number.isInteger(deadlineMs) && deadlineMs >= 0 && deadlineMs <= timeMsMax;
   if (typeof body !== 'string' || !isTime || Object.keys(others).length > 0) return null;
-  try {
-    return { body: JSON.stringify(parseJson(body)), deadlineMs };
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => ({ body: JSON.stringify(parseJson(body)), deadlineMs }));
 }
 
 /** `tone` is the class of its badge. */

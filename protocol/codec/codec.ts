@@ -14,6 +14,7 @@
 import { decode as decodeCbor, Tokenizer } from 'cborg';
 import { mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
+import { unlessThrown } from '../errors.ts';
 import { CodecError } from './error.ts';
 import { readPlain, viewPlain, writePlain } from './plain.ts';
 import type { Shape, Wire } from './schema.ts';
@@ -165,12 +166,7 @@ function shaped<T>(shape: Shape<T>, wire: Wire, name: string): T {
 
 /** Like {@link Codec.decode}, but returns null instead of throwing for invalid bytes. */
 export function tryDecode<T>({ decode }: Codec<T>, bytes: Uint8Array): T | null {
-  try {
-    return decode(bytes);
-  } catch (error) {
-    if (error instanceof CodecError) return null;
-    throw error;
-  }
+  return unlessThrown(CodecError, () => decode(bytes));
 }
 
 // Count the items of an encoding before anything is built from it.

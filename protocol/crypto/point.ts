@@ -5,6 +5,7 @@ import { bytesToNumberLE } from '@noble/curves/utils.js';
 import { sha512 } from '@noble/hashes/sha2.js';
 import { mark } from '../assert.ts';
 import { hex } from '../bytes.ts';
+import { tryOrNull } from '../errors.ts';
 import { recent } from '../lru.ts';
 import { publicKeyBytes, seatCountMax } from '../params.ts';
 
@@ -40,11 +41,7 @@ const tabled = recent<EdwardsPoint>(tabledKeyCountMax);
  */
 export function decodePoint(bytes: Uint8Array): EdwardsPoint | null {
   if (bytes.length !== publicKeyBytes) return null;
-  try {
-    return Curve.fromBytes(bytes, false);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => Curve.fromBytes(bytes, false));
 }
 
 /** The point of a key that may sign or prove, or null. Decoded keys are cached. */

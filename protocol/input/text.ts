@@ -1,6 +1,7 @@
 /** Decodes text files, converting their encodings and line endings to UTF-8 with line feeds. */
 import { mark } from '../assert.ts';
 import { concatBytes, lineFeed, utf8 } from '../bytes.ts';
+import { tryOrNull } from '../errors.ts';
 import { InputError } from './error.ts';
 
 const nothing = new Uint8Array(0);
@@ -177,12 +178,7 @@ function controls(head: Uint8Array): number {
 }
 
 function isUtf8(bytes: Uint8Array): boolean {
-  try {
-    new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => new TextDecoder('utf-8', { fatal: true }).decode(bytes)) !== null;
 }
 
 /** The offset of the first line that is not valid UTF-8; -1 if there is none. */

@@ -5,7 +5,7 @@ import { sameBytes } from '../bytes.ts';
 import type { Digest } from '../crypto/hash.ts';
 import { signedMessage } from '../crypto/signature.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
-import { accept, ProtocolError, reject, type Verdict } from '../errors.ts';
+import { accept, ProtocolError, reject, unlessThrown, type Verdict } from '../errors.ts';
 import { cidCodec, isCid, listCodec } from '../merkle/cid.ts';
 import {
   costTableVersion,
@@ -86,13 +86,8 @@ function namesBlob(bytes: Uint8Array): boolean {
 }
 
 function adversaryFits({ job }: SignedJob, seats: number): boolean {
-  try {
-    adversarialSeats(seats, assumedAdversary(job.adversary));
-    return true;
-  } catch (error) {
-    if (error instanceof ProtocolError) return false;
-    throw error;
-  }
+  const count = () => adversarialSeats(seats, assumedAdversary(job.adversary));
+  return unlessThrown(ProtocolError, count) !== null;
 }
 
 function refuse(line: string, code: string): Verdict {

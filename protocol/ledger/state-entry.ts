@@ -3,6 +3,7 @@
 import { hex, sameBytes, utf8 } from '../bytes.ts';
 import { tryDecode } from '../codec/codec.ts';
 import { CodecError } from '../codec/error.ts';
+import { unlessThrown } from '../errors.ts';
 import { laneCodec } from '../lane/lane.ts';
 import { legacyLaneCodec } from '../lane/legacy/lane.ts';
 import { heldIn, ownedEntryCodec } from '../machine/value.ts';
@@ -45,12 +46,7 @@ export function readStateEntry(
 ): StateReading | null {
   const known = readStateKey(key);
   if (known === null) return null;
-  try {
-    return entryOf(known, key, value, height);
-  } catch (error) {
-    if (error instanceof CodecError) return null;
-    throw error;
-  }
+  return unlessThrown(CodecError, () => entryOf(known, key, value, height));
 }
 
 function entryOf(

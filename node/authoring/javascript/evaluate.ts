@@ -1,6 +1,7 @@
 /** Evaluates a bundle in the engine, and returns a snapshot of the engine's memory. */
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../../protocol/assert.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { depthExport, fuelExport } from '../../../protocol/wasm/abi.ts';
 import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { depthLimit } from '../../../protocol/wasm/outcome.ts';
@@ -232,19 +233,12 @@ export async function placeAfter(
   setting: ScriptSetting,
 ): Promise<string> {
   const { refuel, run, textOf } = await prepared(engine, { now: script, later: null }, setting);
-  const unlessTrapped = <T>(work: () => T): T | null => {
-    try {
-      return work();
-    } catch (error) {
-      if (error instanceof host.RuntimeError) return null;
-      throw error;
-    }
-  };
+
   refuel(fuel);
-  unlessTrapped(() => run(nowTitle, script.code, true));
+  unlessThrown(host.RuntimeError, () => run(nowTitle, script.code, true));
   refuel(placeFuel);
   // The engine may have been stopped in its allocator.
-  return unlessTrapped(() => textOf('where')) ?? '';
+  return unlessThrown(host.RuntimeError, () => textOf('where')) ?? '';
 }
 
 /**

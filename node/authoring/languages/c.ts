@@ -2,6 +2,7 @@
 import { realpathSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { AuthoringError } from '../../program/error.ts';
 import { type Compiler, isExecutable, runTool, sourceless, versionOf } from './compiler.ts';
 
@@ -97,10 +98,5 @@ export function findToolsOfC(
 
 /** Whether the C compiler and linker for the example programs are installed. */
 export function hasClang(): boolean {
-  try {
-    findToolsOfC({});
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => findToolsOfC({})) !== null;
 }

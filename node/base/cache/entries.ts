@@ -15,6 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import type { CacheKey, Memo } from './memo.ts';
 
 /** Room for the engines and some tens of large programs. The least recently used entries go first. */
@@ -52,25 +53,17 @@ export function folderMemo(folder: string, version: string): Memo {
   };
 }
 
-/** A missing file, a full disk or a denied access only costs time. */
-function orNull<T>(act: () => T): T | null {
-  try {
-    return act();
-  } catch {
-    return null;
-  }
-}
-
 /** Null if the entry is missing, damaged, or could have been written by another user. */
 export function readEntry(path: string): Uint8Array | null {
-  const file = orNull(() => openSync(path, 'r'));
+  // A missing file, a full disk or a denied access only costs time.
+  const file = tryOrNull(() => openSync(path, 'r'));
   if (file === null) return null;
-  const entry = orNull(() => (isPrivate(fstatSync(file)) ? readFileSync(file) : null));
+  const entry = tryOrNull(() => (isPrivate(fstatSync(file)) ? readFileSync(file) : null));
   closeSync(file);
   if (entry === null) return null;
   const content = entry.subarray(0, -trailerBytes);
   if (String(entry.subarray(-trailerBytes)) !== trailer(path, content)) return null;
-  orNull(() => utimesSync(path, new Date(), new Date()));
+  tryOrNull(() => utimesSync(path, new Date(), new Date()));
   return new Uint8Array(content.buffer, content.byteOffset, content.length);
 }
 
@@ -82,10 +75,10 @@ export function writeEntry(path: string, content: Uint8Array): boolean {
     appendFileSync(draft, trailer(path, content));
     renameSync(draft, path);
   } catch {
-    orNull(() => rmSync(draft));
+    tryOrNull(() => rmSync(draft));
     return false;
   }
-  orNull(() => evict(dirname(path)));
+  tryOrNull(() => evict(dirname(path)));
   return true;
 }
 

@@ -1,5 +1,6 @@
 /** Formats the result of a query as a human-readable table, CSV, TSV, JSON or JSON Lines. */
 
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { readSqlResult, type SqlResult } from './result.ts';
 import type { ResultType } from './result-types.ts';
@@ -20,12 +21,7 @@ type Cell = SqlResult['rows'][number][number];
 
 /** Returns null if the bytes are not a query result. */
 export function tableOf(result: Uint8Array): SqlResult | null {
-  try {
-    return readSqlResult(result);
-  } catch (error) {
-    if (error instanceof SqlError) return null;
-    throw error;
-  }
+  return unlessThrown(SqlError, () => readSqlResult(result));
 }
 
 /**

@@ -13,6 +13,7 @@
  */
 
 import { joinBytes, utf8 } from '../../../protocol/bytes.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { lineEnds } from '../../../protocol/input/text.ts';
 import {
@@ -211,15 +212,9 @@ export function sqlInput(
     const reason = `the query cannot be split (${why}), and ${pathsOf(files)} has more than the ${itemBytesMax / 2 ** 20} MiB of rows that can run whole`;
     throw tooLargeForOneJob(reason, request.obstacle);
   };
-  const whyWholeSoFar = (names: readonly string[]): string | null => {
-    try {
-      return whyWhole(names);
-    } catch (error) {
-      // Later rows may add the missing column, so only the final plan decides.
-      if (error instanceof SqlError) return null;
-      throw error;
-    }
-  };
+  // Later rows may add the missing column, so only the final plan decides.
+  const whyWholeSoFar = (names: readonly string[]): string | null =>
+    unlessThrown(SqlError, () => whyWhole(names));
   const concluded = (plan: SqlPlan, table: ReadTable, rows: number) => {
     const input = { name, ...table.reader.table(), read: table, rowCount: rows };
     const notes = check(plan, input);

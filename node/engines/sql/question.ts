@@ -1,6 +1,7 @@
 /** Determines which query a job of the SQL engine answers, without trusting the submitter. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { programForm } from '../../../protocol/input/form.ts';
 import { parameterBytesMax, programBytesMax } from '../../../protocol/params.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
@@ -52,12 +53,8 @@ export function sqlQuestionOf(program: Uint8Array, parameters: Uint8Array): SqlQ
 /** Names a version that the job of any SQL engine states, and that this release lacks; else null. */
 export function unknownJobVersion(program: Uint8Array, parameters: Uint8Array): string | null {
   const unknown = unknownVersion(parameters);
-  try {
-    return unknown !== null && programForm(program).kind === 'sql' ? unknown : null;
-  } catch (error) {
-    if (error instanceof ProgramError) return null;
-    throw error;
-  }
+  if (unknown === null) return null;
+  return unlessThrown(ProgramError, () => programForm(program).kind) === 'sql' ? unknown : null;
 }
 
 function replanned(

@@ -1,6 +1,7 @@
 /** A linked command's record of what it was built from, and the parameters of its jobs. */
 import { hex, sameBytes, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { sectionText, withSection } from '../../program/output.ts';
 import { timeMax } from './clock.ts';
 
@@ -84,11 +85,7 @@ export function packOrigin(
 }
 
 function parsed(text: string | null) {
-  try {
-    return JSON.parse(text ?? '');
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => JSON.parse(text ?? ''));
 }
 
 const isText = (value: unknown): value is string =>

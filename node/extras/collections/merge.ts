@@ -5,6 +5,7 @@ import { guessOf } from '../../../protocol/collections/algebras.ts';
 import type { NamedEntry } from '../../../protocol/collections/entry.ts';
 import { CollectionError } from '../../../protocol/collections/error.ts';
 import { exactJson } from '../../../protocol/collections/json.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { blobId, getBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';
@@ -31,12 +32,7 @@ const attemptCountMax = 16;
 
 /** Returns null for bytes, and for anything else that JSON cannot represent. */
 function jsonBytes(value: unknown): Uint8Array | null {
-  try {
-    return utf8(exactJson(value, documentDepthMax));
-  } catch (error) {
-    if (error instanceof CollectionError) return null;
-    throw error;
-  }
+  return unlessThrown(CollectionError, () => utf8(exactJson(value, documentDepthMax)));
 }
 
 /** What `put`, `add` or `patchValue` wrote under a key, as a version without ancestors. */

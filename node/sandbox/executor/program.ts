@@ -1,5 +1,6 @@
 /** A program as a child process runs it: map, combine, fold, render, transact, count, check. */
 import { assert, mark } from '../../../protocol/assert.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { type Folded, type FoldFuel, foldValues } from '../../../protocol/execution/evaluate.ts';
 import {
   itemBytesMax,
@@ -329,12 +330,8 @@ const widened = /^PROGRAM_(TOO_LARGE|LIMIT|UNKNOWN_EXPORT)$/;
 
 /** Whether a program has the export for which only rewriter 3 can admit it. */
 export function exportsTransact(bytes: Uint8Array): boolean {
-  try {
-    return readModule(bytes).exports.some(({ name }) => name === transactExport.name);
-  } catch (error) {
-    if (error instanceof ProgramError) return false;
-    throw error;
-  }
+  const outline = unlessThrown(ProgramError, () => readModule(bytes));
+  return outline?.exports.some(({ name }) => name === transactExport.name) ?? false;
 }
 
 /** The verdict of rewriter 1, or else that of a later one with the reason why rewriter 1 rejected it. */

@@ -1,6 +1,7 @@
 /** The routes for jobs: submit, list, show, follow, result, receipt, cancel. */
 
 import { hex, unhex } from '../../../protocol/bytes.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { jobId, signedJobCodec } from '../../../protocol/job/job.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { type Cid, cidCodec, listCodec, parseCid } from '../../../protocol/merkle/cid.ts';
@@ -128,12 +129,7 @@ async function placesGiven({ headers }: Request, { blobs }: ApiParts['node']): P
 }
 
 function isEncoded(text: string): boolean {
-  try {
-    decodeURIComponent(text);
-    return true;
-  } catch {
-    return false;
-  }
+  return tryOrNull(() => decodeURIComponent(text)) !== null;
 }
 
 function listRoute({ node }: ApiParts): Route {

@@ -15,6 +15,7 @@ import {
   uint,
   union,
 } from '../../../protocol/codec/schema.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import {
   blobBlockBytes,
   cidBytes,
@@ -87,11 +88,7 @@ export type FleetStatus = z.infer<typeof fleetStatusSchema>;
 
 /** Parses and validates JSON; null if it is invalid. */
 export function readJson<T>(schema: z.ZodType<T>, bytes: Uint8Array): T | null {
-  try {
-    return schema.parse(JSON.parse(Buffer.from(bytes).toString()));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => schema.parse(JSON.parse(Buffer.from(bytes).toString())));
 }
 
 /** How other versions differ from ours; null if they do not. */

@@ -4,6 +4,7 @@ import { appendFile, lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MIMEType } from 'node:util';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { textBytesMax } from '../../../protocol/machine/value.ts';
 import { writeWhole } from '../../base/files.ts';
 import { flushFolder, makeFolder } from '../../base/folders.ts';
@@ -51,11 +52,8 @@ async function shortText(
 }
 
 function charsetOf({ headers }: Response): string | undefined {
-  try {
-    return new MIMEType(headers.get('content-type') ?? '').params.get('charset') ?? undefined;
-  } catch {
-    return undefined;
-  }
+  const type = tryOrNull(() => new MIMEType(headers.get('content-type') ?? ''));
+  return type?.params.get('charset') ?? undefined;
 }
 
 /** `get {path}` and `post {path, body}` under one base URL. Redirects are returned, not followed. */

@@ -5,6 +5,7 @@
  * Unlike a route of the API, a file can be written only by the node's owner.
  */
 import { z } from 'zod';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { readBounded, writeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { utf8Text } from '../../base/text.ts';
@@ -47,9 +48,5 @@ export function writeResumeStep({ resume }: OperatorPaths, step: ResumeStep): Pr
 export async function readResumeStep({ resume }: OperatorPaths): Promise<ResumeStep | null> {
   const bytes = await readBounded(resume, fileBytesMax);
   if (bytes === null || bytes === 'too-long') return null;
-  try {
-    return stepSchema.parse(JSON.parse(utf8Text(bytes) ?? ''));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => stepSchema.parse(JSON.parse(utf8Text(bytes) ?? '')));
 }

@@ -1,6 +1,7 @@
 /** Compares the files that are linked into a command (`exec --file`) with the reader's copies. */
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { oneLine, shellWord } from '../../base/text.ts';
 import { type HashedFile, hashedFile } from '../../engines/outputs/compare.ts';
@@ -101,12 +102,7 @@ function hasPath(file: InputFile, name: string): boolean {
 /** Null if the program is not a valid module, or claims more than it has. The audit has not seen it yet. */
 function contentsOf(program: Uint8Array, origin: CommandOrigin): readonly SideFile[] | null {
   if (origin.files.reduce((sum, { bytes }) => sum + bytes, 0) > program.length) return null;
-  try {
-    return linkedFiles(program, origin);
-  } catch (error) {
-    if (error instanceof ProgramError) return null;
-    throw error;
-  }
+  return unlessThrown(ProgramError, () => linkedFiles(program, origin));
 }
 
 const baseName = (path: string): string => path.replace(/^.*[/\\]/s, '');

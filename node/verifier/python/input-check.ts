@@ -1,5 +1,6 @@
 /** Warns about files that Python's defaults would misread. A script gets the bytes of its input unchanged. */
 
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { oneLine } from '../../base/text.ts';
 import type { InputFile } from '../../program/input.ts';
 
@@ -67,10 +68,6 @@ export function problemsOf(source: string, start: Uint8Array): string[] {
 }
 
 function isUtf8(start: Uint8Array): boolean {
-  try {
-    new TextDecoder('utf-8', { fatal: true }).decode(start, { stream: true });
-    return true;
-  } catch {
-    return false;
-  }
+  const decoder = new TextDecoder('utf-8', { fatal: true });
+  return tryOrNull(() => decoder.decode(start, { stream: true })) !== null;
 }

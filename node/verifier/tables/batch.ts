@@ -1,5 +1,6 @@
 /** Validates messages and rows as the seats will, and encodes them as batches. */
 import { joinBytes } from '../../../protocol/bytes.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { nonJsonType, parseJson } from '../../../protocol/json.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import {
@@ -73,12 +74,7 @@ export function parseRow<Value = unknown>(line: string): TableRow<Value> {
 
 /** Null if `read` meets an invalid row. */
 export function unlessInvalid<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof InvalidRow) return null;
-    throw error;
-  }
+  return unlessThrown(InvalidRow, read);
 }
 
 /**

@@ -6,6 +6,7 @@
  */
 import { mark } from '../../assert.ts';
 import { hex, sameBytes } from '../../bytes.ts';
+import { unlessThrown } from '../../errors.ts';
 import { programForm } from '../../input/form.ts';
 import type { Job } from '../../job/job.ts';
 import { blobCid, formatCid } from '../../merkle/blob.ts';
@@ -104,7 +105,8 @@ export function questionOf(
 /** Identifies a program. Accepts any bytes, even if they are not a valid module. */
 export function identify(program: Uint8Array): ProgramIdentity {
   const id = formatCid(blobCid(program));
-  const { name = '', version = '' } = ifModule(() => programManifest(program)) ?? {};
+  const { name = '', version = '' } =
+    unlessThrown(ProgramError, () => programManifest(program)) ?? {};
   return { id, bundled: bundledPrograms.get(id) ?? null, name, version };
 }
 
@@ -117,16 +119,7 @@ export function isSameExample(one: Uint8Array, other: Uint8Array): boolean {
 
 /** The source embedded in a program, or null. Accepts any bytes. */
 export function sourceOf(program: Uint8Array): ReturnType<typeof programSource> {
-  return ifModule(() => programSource(program));
-}
-
-function ifModule<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof ProgramError) return null;
-    throw error;
-  }
+  return unlessThrown(ProgramError, () => programSource(program));
 }
 
 /** @see spec/protocol/receipt.md V83 */
@@ -139,7 +132,9 @@ export function compareProgram(
   const carried = sourceOf(program);
   const given = sourceOf(copy);
   const inputRule = (bytes: Uint8Array): string =>
-    JSON.stringify(ifModule(() => [programManifest(bytes).cut, programForm(bytes)]));
+    JSON.stringify(
+      unlessThrown(ProgramError, () => [programManifest(bytes).cut, programForm(bytes)]),
+    );
   const readsAlike = inputRule(program) === inputRule(copy);
   if (carried !== null && given !== null && readsAlike && isSameSource(carried, given)) {
     const what = carried.isWhole && given.isWhole ? 'source' : 'functions';

@@ -1,5 +1,6 @@
 /** Reads rows from the witness in a proof, for a table of format 2. */
 import { mark } from '../../assert.ts';
+import { unlessThrown } from '../../errors.ts';
 import { InvalidRow, parseJsonText, quoted, valueText } from '../../table/row.ts';
 import { valueOfLine } from '../../table/trie/overlay.ts';
 import { grains, pathQuery, select, spanQuery } from '../../table/trie/view.ts';
@@ -44,11 +45,7 @@ export function checkTrieRows(
 /** The value in the line of a key's row. Null if no table can have that line. */
 export function storedValueOf(line: string, key: string): string | null {
   const value = valueOfLine(line, quoted(key));
-  try {
-    const isStored = value !== 'null' && valueText(parseJsonText(value)) === value;
-    return isStored && line.endsWith(']') ? value : null;
-  } catch (error) {
-    if (error instanceof InvalidRow) return null;
-    throw error;
-  }
+  const isStored =
+    value !== 'null' && unlessThrown(InvalidRow, () => valueText(parseJsonText(value))) === value;
+  return isStored && line.endsWith(']') ? value : null;
 }

@@ -1,4 +1,6 @@
 /** Runs the transactions of one order in turn, next to their program, and asks the host for rows. */
+
+import { unlessThrown } from '../../errors.ts';
 import { textEnd } from '../../json.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { utf8Length } from '../row.ts';
@@ -203,15 +205,6 @@ class Sequence {
   }
 }
 
-function unlessMissing(run: () => MessageRun): MessageRun | null {
-  try {
-    return run();
-  } catch (error) {
-    if (error instanceof RowsMissing) return null;
-    throw error;
-  }
-}
-
 /**
  * Apart from `spare`, the result is the same whichever rows the host had at hand.
  * @param onInvalid - Learns what exactly was invalid in a message's request or output.
@@ -235,7 +228,7 @@ export function* runSequence(
       bytes: largeOrderLimits.rowBytes - used.bytes,
     };
     let run: MessageRun | null;
-    while ((run = unlessMissing(() => sequence.run(at, allowance))) === null)
+    while ((run = unlessThrown(RowsMissing, () => sequence.run(at, allowance))) === null)
       yield { isNeeded: true };
     outcomeBytes += utf8Length(run.outcome ?? '') + 1;
     if (run.outcome === null || outcomeBytes > largeOrderLimits.outcomeBytes)

@@ -1,4 +1,5 @@
 /** Determines from the values of a counterexample whether rounding caused it. */
+import { tryOrNull } from '../../../../protocol/errors.ts';
 
 /** The numbers in a JSON value, and the text around them. */
 type Numbered = { readonly numbers: readonly number[]; readonly frame: string };
@@ -6,11 +7,7 @@ type Numbered = { readonly numbers: readonly number[]; readonly frame: string };
 /** Returns null unless the value is JSON with numbers formatted as JavaScript prints them. */
 function numbered(value: Uint8Array): Numbered | null {
   const text = new TextDecoder().decode(value);
-  try {
-    if (JSON.stringify(JSON.parse(text)) !== text) return null;
-  } catch {
-    return null;
-  }
+  if (tryOrNull(() => JSON.stringify(JSON.parse(text))) !== text) return null;
   const numbers: number[] = [];
   const frame = text.replace(/"(?:[^"\\]|\\.)*"|-?\d[\d.e+-]*/g, (token) => {
     if (token.startsWith('"')) return token;

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { lstat, readdir, readFile, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { tryOrNull } from '../../../../protocol/errors.ts';
 import { writeWhole } from '../../../base/files.ts';
 import { makeFolder } from '../../../base/folders.ts';
 import { type FolderListing, ownFolder, removeOldDrafts } from './files.ts';
@@ -86,11 +87,7 @@ export function blockingMount({ blocked }: FolderDisks, path: string): string | 
 }
 
 function parseDisks(text: string): Map<string, string> | null {
-  try {
-    return new Map(JSON.parse(text));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => new Map(JSON.parse(text)));
 }
 
 /**
