@@ -39,6 +39,20 @@ export function tryOrNull<T>(work: () => T): T | null {
   }
 }
 
+/**
+ * Returns a handler for `catch` that turns an error of this class into null, and rethrows any other. If
+ * codes are given, the error must have one of them.
+ */
+export function nullIfError(
+  kind: ErrorClass<ProtocolError>,
+  ...codes: readonly string[]
+): (error: unknown) => null {
+  return (error) => {
+    if (error instanceof kind && (codes.length === 0 || codes.includes(error.code))) return null;
+    throw error;
+  };
+}
+
 /** A table from each error code to a function that builds the message from the error's fields. */
 export type MessageTable = Readonly<Record<string, (fields: never) => string>>;
 

@@ -1,8 +1,8 @@
 /** Creates folders, and makes changes to their entries survive a power failure. */
-import { mkdir, open, rmdir, stat } from 'node:fs/promises';
+import { mkdir, open, readdir, rmdir, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { trackFlush } from './flushes.ts';
-import { systemCode, systemError } from './system-error.ts';
+import { nullIfMissing, systemCode, systemError } from './system-error.ts';
 
 /**
  * Durably creates a folder and its missing parents. An existing folder is left unchanged. This avoids
@@ -54,4 +54,9 @@ export async function flushFolder(path: string): Promise<void> {
 function nullIfNotFlushable(error: unknown): null {
   if (notFlushable.includes(systemCode(error))) return null;
   throw error;
+}
+
+/** The names in a folder; none if the folder does not exist. */
+export async function namesInFolder(folder: string): Promise<string[]> {
+  return (await readdir(folder).catch(nullIfMissing)) ?? [];
 }

@@ -68,6 +68,21 @@ export function isMissing(error: unknown): boolean {
   return refusals[systemCode(error)]?.code === 'FILE_NOT_FOUND';
 }
 
+/** A handler for `catch` that turns a missing path into null, and rethrows any other error. */
+export function nullIfMissing(error: unknown): null {
+  if (isMissing(error)) return null;
+  throw error;
+}
+
+/**
+ * A handler for `catch` that turns the loss of a file's data into null. It rethrows other errors, such as
+ * a missing permission, which do not mean that the data is gone.
+ */
+export function nullIfLost(error: unknown): null {
+  if (['ENOENT', 'EIO'].includes(systemCode(error))) return null;
+  throw error;
+}
+
 /** Why a file operation failed, as text; the system's own message if we have none. */
 export function systemReason(error: unknown): string {
   const ownMessage = error instanceof Error ? error.message : String(error);

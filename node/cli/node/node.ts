@@ -9,7 +9,7 @@ import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
 import { writeOnce, writeWhole } from '../../base/files.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { plainText, seatsText, shellWord, validatorText } from '../../base/text.ts';
-import { ApiError } from '../../client/http/error.ts';
+import { nullIfNotFound } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
 import { configTemplate } from '../../validator/operator/config.ts';
 import { formatValidator, seatOf } from '../../validator/operator/genesis.ts';
@@ -85,8 +85,9 @@ export const nodeStatus = defineCommand({
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const status = await client.status({ signal });
-      const epoch = await unlessOlder(client.epoch({ signal }));
-      const dissent = await unlessOlder(client.dissent({ signal }));
+      // An older node lacks these routes.
+      const epoch = await client.epoch({ signal }).catch(nullIfNotFound);
+      const dissent = await client.dissent({ signal }).catch(nullIfNotFound);
       const { declaredNames } = await import('../../client/http/names.ts');
       const names = await declaredNames(client, { signal });
       const lines = [
@@ -101,16 +102,6 @@ export const nodeStatus = defineCommand({
       output.result({ api: client.url, ...status, ...now, dissent, names }, lines.join('\n'));
     }),
 });
-
-/** Returns null if the node is too old to have the route. */
-async function unlessOlder<T>(answer: Promise<T>): Promise<T | null> {
-  try {
-    return await answer;
-  } catch (error) {
-    if (error instanceof ApiError && error.detail.status === 404) return null;
-    throw error;
-  }
-}
 
 /** Maximum number of names in the text of the status. */
 const nameCountMax = 32;

@@ -1,7 +1,7 @@
 /** The command `node rules`: shows which seats are ready for new rules, or marks this validator as ready. */
 
 import { hex } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { poll } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
@@ -124,10 +124,7 @@ async function takenUp(
   signal: AbortSignal,
 ): Promise<SeenRules | null> {
   const check = async (checks: number): Promise<SeenRules | null | undefined> => {
-    const seen = await rulesAt(client, signal).catch((error: unknown) => {
-      if (error instanceof ProtocolError) return null;
-      throw error;
-    });
+    const seen = await rulesAt(client, signal).catch(nullIfError(ProtocolError));
     if (seen?.network !== network || seen.epoch.own !== key) return null;
     return seen.epoch.rules?.own === requested || checks === polling.count ? seen : undefined;
   };

@@ -14,7 +14,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
-import { isNotFound } from '../http/error.ts';
+import { nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { findAddress } from './addresses.ts';
 
@@ -133,12 +133,8 @@ export async function checkRecipient(
 }
 
 async function isLiveMachine(address: Uint8Array, { node, signal }: IdentifierOptions) {
-  try {
-    return (await node.machine(address, { signal })).deleted !== true;
-  } catch (error) {
-    if (isNotFound(error)) return false;
-    throw error;
-  }
+  const machine = await node.machine(address, { signal }).catch(nullIfNotFound);
+  return machine !== null && machine.deleted !== true;
 }
 
 /** Checks the recipients of the actions. @throws IdentifierError */

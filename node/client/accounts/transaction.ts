@@ -28,7 +28,7 @@ import { awakeTimer, wait } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
-import { ApiError, isOverload, isRefusal, nullIfFailed } from '../http/error.ts';
+import { ApiError, isOverload, isRefusal, nullIfCode, nullIfFailed } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
 import type { Submitting } from '../http/overload.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
@@ -279,7 +279,7 @@ async function follow<Found>(
   const orOtherBid = async (own: Followed): Promise<Followed> => {
     for (const other of own.height === null ? bids.others() : []) {
       const ask = () => node.transaction(idOf(other), { signal });
-      const view = await retryWhileDown(ask, retrier).catch(nullIfUnknown);
+      const view = await retryWhileDown(ask, retrier).catch(nullIfCode('API_TRANSACTION_UNKNOWN'));
       if (view !== null && view.height !== null) return endedAs(other, view);
     }
     return own;
@@ -324,11 +324,6 @@ async function follow<Found>(
   } finally {
     timer.clear();
   }
-}
-
-function nullIfUnknown(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'API_TRANSACTION_UNKNOWN') return null;
-  throw error;
 }
 
 type TrackedBids = {

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto';
 import { appendFile, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { writeWhole } from '../../base/files.ts';
-import { isMissing } from '../../base/system-error.ts';
+import { namesInFolder } from '../../base/folders.ts';
+import { nullIfMissing } from '../../base/system-error.ts';
 import type { FileCutter } from '../../program/input.ts';
 import type { DataFile } from './data-set.ts';
-import { entriesOf } from './registry.ts';
 
 export type ManifestItem = {
   /** In hexadecimal. */
@@ -38,16 +38,13 @@ export function manifestFile(folder: string, form: FileCutter['form']): string {
 export async function manifestsIn(
   folder: string,
 ): Promise<readonly { readonly form: string; readonly file: string }[]> {
-  const names = (await entriesOf(folder)).filter((name) => name.endsWith(suffix)).sort();
+  const names = (await namesInFolder(folder)).filter((name) => name.endsWith(suffix)).sort();
   return names.map((name) => ({ form: name.split('-')[0]!, file: join(folder, name) }));
 }
 
 /** Skips lines damaged by a crash or the disk. Their files are cut again. */
 export async function readManifest(file: string): Promise<readonly ManifestEntry[]> {
-  const opened = await open(file).catch((error: unknown) => {
-    if (isMissing(error)) return null;
-    throw error;
-  });
+  const opened = await open(file).catch(nullIfMissing);
   const entries: ManifestEntry[] = [];
   for await (const line of opened?.readLines() ?? []) {
     const text = line.slice(33);

@@ -1,8 +1,9 @@
 /** The data sets of a user: a folder for each, with its list of files and its manifests. */
-import { readdir, readFile, rm } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeOnce, writeWhole } from '../../base/files.ts';
+import { namesInFolder } from '../../base/folders.ts';
 import { isMissing } from '../../base/system-error.ts';
 import { nearestWord } from '../../base/text.ts';
 import type { DataSet } from './data-set.ts';
@@ -37,17 +38,10 @@ const setFile = (root: string, name: string): string => join(setFolder(root, nam
 
 export async function setNames(root: string): Promise<readonly string[]> {
   const names: string[] = [];
-  for (const name of await entriesOf(root))
-    if (namePattern.test(name) && (await entriesOf(join(root, name))).includes('set.json'))
+  for (const name of await namesInFolder(root))
+    if (namePattern.test(name) && (await namesInFolder(join(root, name))).includes('set.json'))
       names.push(name);
   return names.sort();
-}
-
-export function entriesOf(folder: string): Promise<readonly string[]> {
-  return readdir(folder).catch((error: unknown) => {
-    if (isMissing(error)) return [];
-    throw error;
-  });
 }
 
 async function notFound(root: string, name: string): Promise<DataError> {

@@ -2,6 +2,7 @@
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdDecompressSync } from 'node:zlib';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { boundedWork } from '../../base/async.ts';
@@ -53,10 +54,9 @@ export async function packedObjects(
   { set, stores }: OpenDataSet,
   signal: AbortSignal,
 ): Promise<Map<string, StoredObject>> {
-  const objects = await stores.to?.list(set.to!, signal).catch((error: unknown) => {
-    if (error instanceof StoreError && error.code === 'OBJECT_MISSING') return [];
-    throw error;
-  });
+  const objects = await stores.to
+    ?.list(set.to!, signal)
+    .catch(nullIfError(StoreError, 'OBJECT_MISSING'));
   return new Map(objects?.map((object) => [object.url, object]));
 }
 

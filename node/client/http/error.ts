@@ -1,5 +1,5 @@
 /** The errors of the HTTP client, and which of them are worth a retry. */
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
 import { ClientError } from '../../program/error.ts';
 
 /** The `detail` field of an {@link ApiError}. */
@@ -60,15 +60,18 @@ export function nullIfFailed(signal: AbortSignal | undefined): (error: unknown) 
 
 /** Returns a handler that turns the node's error with this code into null, and rethrows any other. */
 export function nullIfCode(code: string): (error: unknown) => null {
-  return (error) => {
-    if (error instanceof ApiError && error.code === code) return null;
-    throw error;
-  };
+  return nullIfError(ApiError, code);
 }
 
 /** Whether the node responded with status 404: it does not know the resource, or lacks the route. */
 export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.detail.status === 404;
+}
+
+/** A handler for `catch` that turns status 404 into null, and rethrows any other error. */
+export function nullIfNotFound(error: unknown): null {
+  if (isNotFound(error)) return null;
+  throw error;
 }
 
 /** Whether the node responded with status 422: it claims that a job or transaction is not valid. */

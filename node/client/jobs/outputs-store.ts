@@ -1,5 +1,6 @@
 /** Reads and writes output files under a prefix of an object store, with the user's credentials. */
 import { buffer } from 'node:stream/consumers';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { valueBytesMax } from '../../../protocol/params.ts';
 import { mapLimit } from '../../base/async.ts';
 import { hashedFile, type OutputCopy } from '../../engines/outputs/compare.ts';
@@ -43,11 +44,8 @@ export async function storedCopy(url: string, user: StoreUser): Promise<OutputCo
 export async function storeSink(url: string, user: StoreUser): Promise<FileSink> {
   const prefix = asPrefix(url);
   const store = await openStore(prefix, user);
-  const found = await storedFiles(store, prefix, user.signal).catch((error: unknown) => {
-    if (error instanceof EmptyPrefixError) return [];
-    throw error;
-  });
-  const there = new Map(found.map((file) => [file.name, file]));
+  const found = await storedFiles(store, prefix, user.signal).catch(nullIfError(EmptyPrefixError));
+  const there = new Map(found?.map((file) => [file.name, file]));
   return {
     width: requestsAtOnce,
     has: async ({ place, digest }) => {

@@ -5,6 +5,7 @@
  * computer, if its tables are small. Neither step has a list of differences that could be incomplete.
  */
 import type { AstNode, SortedColumn } from 'sqlite3-parser';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import type { QueryTables } from './choose-run.ts';
 import { plannerFeatures } from './features.ts';
@@ -57,13 +58,8 @@ export async function dialectWarning<Request extends QueryTables<LoadedTable>>(
   } catch (error) {
     return refusalWarning(error);
   }
-  const ours =
-    theirs &&
-    (await run(request).catch((error: unknown) => {
-      // The real run reports this failure.
-      if (error instanceof SqlError) return null;
-      throw error;
-    }));
+  // The real run reports a failure of this query.
+  const ours = theirs && (await run(request).catch(nullIfError(SqlError)));
   if (ours === null || theirs === null) return planned;
   const column = differingColumn(readSqlResult(ours), readSqlResult(theirs));
   if (column === undefined) return [];

@@ -4,10 +4,9 @@
  */
 import { hash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeFolder, writeSecretOnce } from '../../base/files.ts';
-import { isMissing } from '../../base/system-error.ts';
+import { namesInFolder } from '../../base/folders.ts';
 
 export const tokenScopes = ['read', 'submit'] as const;
 export type TokenScope = (typeof tokenScopes)[number];
@@ -37,9 +36,7 @@ export function scopeOfToken(folder: string, token: string): TokenScope | null {
 }
 
 export async function listTokens(folder: string): Promise<readonly NamedToken[]> {
-  const names = await readdir(folder).catch((error: unknown) =>
-    isMissing(error) ? [] : Promise.reject(error),
-  );
+  const names = await namesInFolder(folder);
   return names.sort().flatMap((name) => {
     const stored = readToken(folder, name);
     return stored === null ? [] : [{ name, scope: stored.scope }];

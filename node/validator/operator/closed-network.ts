@@ -8,7 +8,7 @@ import type { Finding, Peer } from '../../api-schema/schemas.ts';
 import { writeWhole } from '../../base/files.ts';
 import type { Network } from '../../base/interfaces.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
-import { isMissing } from '../../base/system-error.ts';
+import { nullIfMissing } from '../../base/system-error.ts';
 import { notClosedReason } from '../network/limits.ts';
 import type { KnownPeer } from '../network/network.ts';
 import type { NetworkGate } from '../network/peers/closed.ts';
@@ -59,9 +59,7 @@ export async function membershipOf(
 
 /** @throws OperatorError CONFIG_UNREADABLE, because skipping a damaged line could admit a refused seat */
 async function readSuccessions(file: string): Promise<readonly KeySuccession[]> {
-  const saved = await readFile(file, 'utf8').catch((error: unknown) =>
-    isMissing(error) ? '' : Promise.reject(error),
-  );
+  const saved = (await readFile(file, 'utf8').catch(nullIfMissing)) ?? '';
   const pair = /(\w{64}) (\w{64})/g;
   if (saved.replace(pair, '').trim() !== '') {
     const reason =

@@ -8,6 +8,7 @@ import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'smol-toml';
 import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
 import {
   type Genesis,
   genesisCodec,
@@ -372,10 +373,7 @@ export function listenAddress({ network }: SeatPorts): string {
 
 async function loadOrCreateGenesis(file: string, options: DevOptions): Promise<Genesis> {
   const { seats, nonce } = options;
-  const kept = await readGenesis(file).catch((error: unknown) => {
-    if (error instanceof OperatorError && error.code === 'GENESIS_NOT_FOUND') return null;
-    throw error;
-  });
+  const kept = await readGenesis(file).catch(nullIfError(OperatorError, 'GENESIS_NOT_FOUND'));
   if (kept === null) {
     const version = options.rules ?? defaultRules;
     const dev = devGenesis({

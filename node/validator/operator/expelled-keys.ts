@@ -1,14 +1,11 @@
 /** The keys that `node expel` has refused on this node. Each is an empty file, so that no write can lose another. */
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { makeFolder, writeWhole } from '../../base/files.ts';
+import { namesInFolder } from '../../base/folders.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
-import { isMissing } from '../../base/system-error.ts';
 
 export async function readExpelledKeys({ expelled }: OperatorPaths): Promise<readonly string[]> {
-  const names = await readdir(expelled).catch((error: unknown) =>
-    isMissing(error) ? [] : Promise.reject(error),
-  );
+  const names = await namesInFolder(expelled);
   return names.filter((name) => /^[0-9a-f]{64}$/.test(name));
 }
 

@@ -8,7 +8,7 @@ import { tryOrNull } from '../../../protocol/errors.ts';
 import { textBytesMax } from '../../../protocol/machine/value.ts';
 import { writeWhole } from '../../base/files.ts';
 import { flushFolder, makeFolder } from '../../base/folders.ts';
-import { isMissing } from '../../base/system-error.ts';
+import { nullIfMissing } from '../../base/system-error.ts';
 import { type Adapter, MachineError } from '../../program/machine.ts';
 import { sentJson } from '../../program/machine-json.ts';
 
@@ -105,9 +105,7 @@ export async function fileAdapter(folder: string): Promise<Adapter> {
     if (typeof name !== 'string' || !/^\w[\w.-]{0,127}$/.test(name))
       expected('a name of letters, digits, . and -');
     const path = join(folder, name);
-    const found = await lstat(path).catch((error: unknown) =>
-      isMissing(error) ? null : Promise.reject(error),
-    );
+    const found = await lstat(path).catch(nullIfMissing);
     if (found?.isFile() === false) expected('the name of a plain file');
     if (method === 'read') return found && shortText(createReadStream(path));
     if (method === 'delete') return rm(path, { force: true }).then(() => flushFolder(folder));

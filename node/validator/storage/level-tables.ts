@@ -9,7 +9,7 @@
  */
 import { readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isMissing } from '../../base/system-error.ts';
+import { nullIfMissing } from '../../base/system-error.ts';
 import { StorageError } from './error.ts';
 
 const footerBytes = 48;
@@ -69,9 +69,7 @@ async function damagedTables(
     if (checkedBytes >= check.bytesMax) break;
     const path = join(directory, name);
     // Another process may have the database open, which `open` reports.
-    const table = await readFile(path).catch((error: unknown) =>
-      isMissing(error) ? Buffer.alloc(0) : Promise.reject(error),
-    );
+    const table = (await readFile(path).catch(nullIfMissing)) ?? Buffer.alloc(0);
     checkedBytes += table.length;
     const damage = damageOf(table);
     if (damage === 'structure' || (damage === 'rows' && !check.toleratesRows)) damaged.push(path);

@@ -1,6 +1,6 @@
 /** Checks that the recipe of a Python job leads to the job's program (see `node/engines/python/receipt/`). */
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid, type Cid } from '../../../protocol/merkle/blob.ts';
 import { claimedJob } from '../../../protocol/receipt/job/bundle.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
@@ -79,10 +79,9 @@ async function confirmScript(
   id: Cid,
   { copies, host }: VerifyRequest,
 ): Promise<CheckOutcome<ConfirmedProgram>> {
-  const standIn = await linkStandIn(recipe, await host.linkedModules()).catch((error: unknown) => {
-    if (error instanceof ProtocolError) return null;
-    throw error;
-  });
+  const standIn = await linkStandIn(recipe, await host.linkedModules()).catch(
+    nullIfError(ProtocolError),
+  );
   if (standIn === null) return damaged;
   const engine = releasedEngine(recipe, standIn);
   if (engine === null)

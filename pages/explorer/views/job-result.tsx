@@ -1,6 +1,7 @@
 /** The result of a job: a guess while it runs, and the audit of its receipt when it has ended. */
 import { useEffect, useMemo } from 'preact/hooks';
-import { ApiError, type JobView } from '../../../node/client/http/http.ts';
+import { nullIfCode } from '../../../node/client/http/error.ts';
+import type { JobView } from '../../../node/client/http/http.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { reportView } from '../../audit/report.ts';
 import { valueView } from '../../audit/result.ts';
@@ -16,11 +17,6 @@ export type JobFiles = { readonly receipt: Uint8Array | null; readonly tableProo
 /** A guess changes often, so a larger one is not shown. */
 const guessBytesMax = 16 * 1024;
 
-function nullIfOfLedger(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'RECEIPT_OF_MACHINE') return null;
-  throw error;
-}
-
 export function Result({
   job: { id, program },
   files,
@@ -30,7 +26,9 @@ export function Result({
 }) {
   const name = `${(program?.name ?? 'job').replaceAll(/[^\p{L}\p{N}.-]+/gu, '-')}-${id.slice(0, 8)}.receipt`;
   const audited = useLoad(id, async (signal) => {
-    const receipt = files?.receipt ?? (await node.receipt(id, { signal }).catch(nullIfOfLedger));
+    const receipt =
+      files?.receipt ??
+      (await node.receipt(id, { signal }).catch(nullIfCode('RECEIPT_OF_MACHINE')));
     if (receipt === null) return null;
     const report = await perform('jobs.js', 'audit', receipt, { signal });
     // A valid receipt of any other job, or any other proof, would verify too.

@@ -17,7 +17,7 @@ import {
 import { dirname, join, relative } from 'node:path';
 import { CollectionError } from '../../../../protocol/collections/error.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
-import { isMissing, systemCode, systemReason } from '../../../base/system-error.ts';
+import { nullIfMissing, systemCode, systemReason } from '../../../base/system-error.ts';
 
 /** The subfolder that holds the sync state and temporary files (drafts). */
 export const ownFolder = '.anwansi';
@@ -269,9 +269,7 @@ export async function removeFile(root: string, path: string, seen: FileLook): Pr
   await checkUnchanged(root, path, seen);
   await rm(join(root, path));
   // A concurrent removal may already have deleted the folder.
-  await flushFolder(dirname(join(root, path))).catch((error: unknown) => {
-    if (!isMissing(error)) throw error;
-  });
+  await flushFolder(dirname(join(root, path))).catch(nullIfMissing);
   for (let folder = dirname(path); folder !== '.'; folder = dirname(folder))
     await rmdir(join(root, folder)).catch(() => {});
 }

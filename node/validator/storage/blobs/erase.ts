@@ -1,6 +1,7 @@
 /** Removes every copy of some blobs: their own files, and their parts of packs. */
 import { readFile } from 'node:fs/promises';
 import { mark } from '../../../../protocol/assert.ts';
+import { nullIfError } from '../../../../protocol/errors.ts';
 import { formatCid, rawCid } from '../../../../protocol/merkle/blob.ts';
 import { digestBytes } from '../../../../protocol/params.ts';
 import { immediate } from '../../../base/async.ts';
@@ -50,10 +51,9 @@ export function blobEraser(
       isDoomed(name) ? 'doomed' : 'kept',
     );
     if (kept.length > 0) {
-      const file = await checked(pack.name, (path) => readFile(path)).catch((error: unknown) => {
-        if (error instanceof StorageError && error.code === 'BLOB_CORRUPT') return null;
-        throw error;
-      });
+      const file = await checked(pack.name, (path) => readFile(path)).catch(
+        nullIfError(StorageError, 'BLOB_CORRUPT'),
+      );
       if (file === null) return null;
       mark('B35');
       await putPack(

@@ -9,7 +9,7 @@
  * Nothing here is flushed. A reader verifies what it gets, and another node can stand in for lost entries.
  * So a read that fails returns null, and a damaged database is discarded.
  */
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { crc32, gunzip, gzip, gzipSync } from 'node:zlib';
@@ -23,8 +23,8 @@ import { programBytesMax } from '../../../../protocol/params.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import { turns } from '../../../base/async.ts';
-import { makeFolder } from '../../../base/folders.ts';
-import { isMissing } from '../../../base/system-error.ts';
+import { makeFolder, namesInFolder } from '../../../base/folders.ts';
+import { nullIfMissing } from '../../../base/system-error.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { DisposableDatabase } from '../../storage/disposable-database.ts';
 import { disposableFailure, StorageError } from '../../storage/error.ts';
@@ -169,9 +169,7 @@ function journalDisk(options: TableJournalOptions) {
   };
   /** A crash, or damage to the database, can leave batches that nothing else would ever delete. */
   const removeUnlistedBatches = async (): Promise<void> => {
-    const tables = await readdir(join(directory, 'batches')).catch((error: unknown) =>
-      isMissing(error) ? [] : Promise.reject(error),
-    );
+    const tables = await namesInFolder(join(directory, 'batches'));
     for (const table of tables as Hex[])
       if (!summaries.has(table)) await rm(batchPath(table), { recursive: true, force: true });
   };
@@ -399,9 +397,7 @@ async function batchOf(store: JournalStore, table: Hex, number: number, isInTurn
   const { find, write, summaryOf, batchPath, corrupt, damaged } = store;
   const entry = await find(table, 'batch', number);
   if (entry === null) return null;
-  const bytes = await readFile(batchPath(table, number)).catch((error: unknown) =>
-    isMissing(error) ? null : Promise.reject(error),
-  );
+  const bytes = await readFile(batchPath(table, number)).catch(nullIfMissing);
   if (bytes?.length === entry.bytes && matches(entry, bytes)) return plain(bytes);
   if (!isInTurn) throw corrupt();
   await rm(batchPath(table, number), { force: true });

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
-import { systemCode } from '../../../base/system-error.ts';
+import { nullIfLost } from '../../../base/system-error.ts';
 
 /** Pages that are at most this many bytes apart are read with one system call. */
 const gapBytesMax = 4 * 1024;
@@ -137,13 +137,13 @@ export class PageFiles {
       const untilMs = file > this.last - blocking.fileCount ? blockingUntilMs : 0;
       try {
         for (const run of nearbyRuns(wanted))
-          await readRun(descriptor, run, found, performance.now() < untilMs).catch(ignoreLoss);
+          await readRun(descriptor, run, found, performance.now() < untilMs).catch(nullIfLost);
       } finally {
         closeSync(descriptor);
       }
     };
     const files = [...Map.groupBy(extents, ({ file }) => file)];
-    await Promise.all(files.map((file) => readFile(file).catch(ignoreLoss)));
+    await Promise.all(files.map((file) => readFile(file).catch(nullIfLost)));
     return extents.map((extent) => found.get(extent) ?? null);
   }
 
@@ -158,11 +158,6 @@ export class PageFiles {
     this.#handle = null;
     await handle?.close();
   }
-}
-
-/** Other errors, such as a missing permission, do not mean that the data is gone. */
-function ignoreLoss(error: unknown): void {
-  if (!['ENOENT', 'EIO'].includes(systemCode(error))) throw error;
 }
 
 export const extentEnd = ({ offset, bytes }: PageExtent): number => offset + bytes;

@@ -14,7 +14,7 @@ import { assert } from '../../../../../protocol/assert.ts';
 import { cidBytes } from '../../../../../protocol/params.ts';
 import { checkFlushes, trackFlush } from '../../../../base/flushes.ts';
 import { flushFolder } from '../../../../base/folders.ts';
-import { systemCode } from '../../../../base/system-error.ts';
+import { nullIfLost, systemCode } from '../../../../base/system-error.ts';
 import { disposableFailure } from '../../../storage/error.ts';
 
 /** Appended bytes are collected up to this size. */
@@ -291,12 +291,6 @@ export class Segments {
 }
 
 const rootsPath = (segmentPath: string): string => segmentPath.replace(/trie$/, 'roots');
-
-/** Other errors, such as a missing permission, do not mean that the data is gone. */
-function nullIfLost(error: unknown): null {
-  if (['ENOENT', 'EIO'].includes(systemCode(error))) return null;
-  throw error;
-}
 
 async function flushFile(path: string): Promise<boolean> {
   const handle = await open(path, 'r+').catch(nullIfLost);
