@@ -4,6 +4,7 @@
  * Works in Node and in web pages, because it imports nothing from Node.
  */
 
+import { joinBytes } from '../../protocol/bytes.ts';
 import type { Paced } from '../../protocol/pace.ts';
 import type { Resumable } from '../../protocol/steps.ts';
 
@@ -438,4 +439,24 @@ export function limit(countMax: number): Limit {
     const release = await slots.take(signal);
     return work().finally(release);
   };
+}
+
+/** Joins the pieces of a stream. Returns null, and stops reading, once they exceed `bytesMax`. */
+export async function wholeWithin(
+  pieces: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): Promise<Uint8Array | null> {
+  const all: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const piece of pieces) {
+    bytes += piece.length;
+    if (bytes > bytesMax) return null;
+    all.push(piece);
+  }
+  return joinBytes(all);
+}
+
+/** Joins the pieces of a stream whose length is already limited. */
+export async function wholeOf(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  return (await wholeWithin(pieces, Infinity))!;
 }

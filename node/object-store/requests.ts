@@ -3,7 +3,7 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { AwsV4Signer } from 'aws4fetch';
-import { backoffMs, jitter, retry, wait } from '../base/async.ts';
+import { backoffMs, jitter, retry, wait, wholeWithin } from '../base/async.ts';
 import { systemCode } from '../base/system-error.ts';
 import { spanText } from '../base/text.ts';
 import type { StoreAccess, StoreRetryPolicy } from './access.ts';
@@ -130,14 +130,8 @@ export async function answerText(
   response: IncomingMessage,
   bytesMax: number,
 ): Promise<string | null> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of response as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) return null;
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString();
+  const bytes = await wholeWithin(response, bytesMax);
+  return bytes && Buffer.from(bytes).toString();
 }
 
 async function refusal(

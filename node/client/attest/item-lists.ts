@@ -1,10 +1,11 @@
 /** Finds the items of a staged query's tables, of which its receipt has only padded roots. */
 import { AttestError } from '../../../protocol/attest/error.ts';
 import type { AttestSubject } from '../../../protocol/attest/formats.ts';
-import { joinBytes, sameBytes } from '../../../protocol/bytes.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { listCid } from '../../../protocol/merkle/cid.ts';
 import { listBlobCodec } from '../../../protocol/merkle/list-blob.ts';
+import { wholeOf } from '../../base/async.ts';
 import { oneLine } from '../../base/text.ts';
 import type { ScannedInput } from '../../engines/sql/stages/check.ts';
 import { fillerItem } from '../../engines/sql/stages/exchange.ts';
@@ -45,9 +46,8 @@ async function storedItems(
 ): Promise<readonly Uint8Array[]> {
   const lists: (readonly Uint8Array[])[] = [];
   for (const { root } of scans) {
-    const parts: Uint8Array[] = [];
-    for await (const part of node.getBlob(listCid(root), { signal })) parts.push(part);
-    lists.push(listBlobCodec.decode(joinBytes(parts)));
+    const list = await wholeOf(node.getBlob(listCid(root), { signal }));
+    lists.push(listBlobCodec.decode(list));
   }
   const filler = blobCid(fillerItem);
   return lists.flat().filter((cid) => !sameBytes(cid, filler));

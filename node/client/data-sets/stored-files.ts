@@ -1,8 +1,8 @@
 /** Treats an object, a prefix or a pattern of a store as a list of files. */
 import { posix } from 'node:path';
-import { joinBytes } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { itemCountMax } from '../../../protocol/params.ts';
+import { wholeOf } from '../../base/async.ts';
 import { type ObjectStore, type StoredObject, StoreError } from '../../object-store/client.ts';
 import { isInaccessible } from '../../object-store/error.ts';
 import { isPassedOver } from '../../program/find-files.ts';
@@ -100,10 +100,4 @@ export function objectFile(
     slice: (start, end) =>
       wholeOf(store.read(object, signal, { start, end: Math.min(end, bytes) })),
   };
-}
-
-export async function wholeOf(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
-  for await (const piece of pieces) all.push(piece);
-  return joinBytes(all);
 }

@@ -5,7 +5,7 @@ import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import { nullIfError } from '../../../protocol/errors.ts';
 import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
 import { itemBytesMax } from '../../../protocol/params.ts';
-import { boundedWork } from '../../base/async.ts';
+import { boundedWork, wholeOf } from '../../base/async.ts';
 import type { StoredPlace } from '../../base/interfaces.ts';
 import { isPlaceable, type StoredObject, StoreError } from '../../object-store/client.ts';
 import type { Gateway } from '../jobs/gateway.ts';
@@ -13,7 +13,6 @@ import { itemUploads } from '../jobs/item-uploads.ts';
 import type { SuppliedInput } from '../jobs/upload-input.ts';
 import { DataError } from './error.ts';
 import type { CutItem, DataItem, DataItems, ItemSink, OpenDataSet } from './items.ts';
-import { wholeOf } from './stored-files.ts';
 
 /** Number of items that are compressed and written concurrently. */
 const compressedAtOnce = 8;

@@ -1,5 +1,5 @@
 /** Uploads and downloads blobs as streams, and verifies their content ids. */
-import { joinBytes, sameBytes } from '../../../protocol/bytes.ts';
+import { sameBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import {
   type Cid,
@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/merkle/blob.ts';
 import { listCodec } from '../../../protocol/merkle/cid.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
-import { type AwakeTimer, awakeTimer } from '../../base/async.ts';
+import { type AwakeTimer, awakeTimer, wholeWithin } from '../../base/async.ts';
 import { ClientError } from '../../program/error.ts';
 
 /** The content of a blob: bytes in memory, or a stream that is read once. */
@@ -65,15 +65,8 @@ export async function* checkedBlob(
 }
 
 async function checkedList(cid: Cid, pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const piece of pieces) {
-    bytes += piece.length;
-    if (bytes > listBlobBytesMax)
-      throw mismatch(cid, 'a response that exceeds the size limit for a list');
-    parts.push(piece);
-  }
-  const whole = joinBytes(parts);
+  const whole = await wholeWithin(pieces, listBlobBytesMax);
+  if (whole === null) throw mismatch(cid, 'a response that exceeds the size limit for a list');
   if (verifyListBlob(cid, whole) === null) throw mismatch(cid, 'something else');
   return whole;
 }

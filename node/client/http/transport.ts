@@ -1,6 +1,5 @@
 /** Makes HTTP requests to a node, each with a timeout and a limit on the size of the response. */
 
-import { joinBytes } from '../../../protocol/bytes.ts';
 import { parseJson as parseText } from '../../../protocol/json.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { problemSchema } from '../../api-schema/schemas.ts';
@@ -12,6 +11,7 @@ import {
   jitter,
   retry,
   wait,
+  wholeWithin,
 } from '../../base/async.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
@@ -370,14 +370,9 @@ async function readAll(answer: Answer, base: string, bytesMax: number): Promise<
     answer.close();
     throw tooLarge();
   }
-  const parts: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of answer.chunks()) {
-    bytes += chunk.length;
-    if (bytes > bytesMax) throw tooLarge();
-    parts.push(chunk);
-  }
-  return joinBytes(parts);
+  const whole = await wholeWithin(answer.chunks(), bytesMax);
+  if (whole === null) throw tooLarge();
+  return whole;
 }
 
 /** The error for an unsuccessful response. */

@@ -1,5 +1,5 @@
 /** Makes a read-only call to a machine by running its step locally, on entries with audited proofs. */
-import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { machineKeys } from '../../../protocol/ledger/machines/store.ts';
 import type { Recent } from '../../../protocol/lru.ts';
 import type { Message } from '../../../protocol/machine/value.ts';
@@ -12,6 +12,7 @@ import {
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
+import { wholeOf } from '../../base/async.ts';
 import { MachineError } from '../../program/machine.ts';
 import {
   type EpochEntry,
@@ -68,7 +69,7 @@ async function provedAnswer(
   const record = machineKeys.machine(message.to.to);
   let first = await prove(record);
   const cid = machineIn(first, message).program as Cid;
-  const program = programs?.get(hex(cid)) ?? (await fetchProgram(node, cid, signal));
+  const program = programs?.get(hex(cid)) ?? (await wholeOf(node.getBlob(cid, { signal })));
   let read: readonly HeldProof[] = [];
   let missing: readonly Uint8Array[] = [];
   for (let run = 0; run < runCountMax; run++) {
@@ -96,12 +97,6 @@ async function provedAnswer(
     ({ missing } = ran);
   }
   throw new MachineError('MACHINE_NO_ANSWER', 'the machine changes faster than it can be read');
-}
-
-async function fetchProgram(node: Client, cid: Cid, signal: AbortSignal): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of node.getBlob(cid, { signal })) chunks.push(chunk);
-  return concatBytes(...chunks);
 }
 
 function audited(bytes: Uint8Array, { trust }: AskParts): HeldProof {

@@ -1,6 +1,6 @@
 /** Large values in a collection, stored as trees of permanent entries keyed by the hash of their bytes. */
 import { mark } from '../../../protocol/assert.ts';
-import { concatBytes, hex } from '../../../protocol/bytes.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import {
   type EntryValue,
   entryValueBytesMax,
@@ -9,6 +9,8 @@ import {
 import { CollectionError } from '../../../protocol/collections/error.ts';
 import { keepDraft } from '../../../protocol/collections/verbs.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
+import { wholeOf } from '../../base/async.ts';
 import type { Collection } from './collection.ts';
 
 /** Payload bytes of a piece: a whole number of digests, leaving room for the level byte. */
@@ -136,14 +138,9 @@ export async function getBlob(
   id: string,
   bytesMax: number = 2 ** 29,
 ): Promise<Uint8Array | null> {
-  const pieces: Uint8Array[] = [];
-  try {
-    for await (const piece of streamBlob(collection, id, bytesMax)) pieces.push(piece);
-  } catch (error) {
-    if ((error as CollectionError).code === 'COLLECTION_BLOB_MISSING') return null;
-    throw error;
-  }
-  return concatBytes(...pieces);
+  return wholeOf(streamBlob(collection, id, bytesMax)).catch(
+    nullIfError(CollectionError, 'COLLECTION_BLOB_MISSING'),
+  );
 }
 
 /**

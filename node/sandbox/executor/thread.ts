@@ -1,7 +1,7 @@
 /** An executor that runs programs in the calling thread, for web pages and short scripts. */
 import { assert } from '../../../protocol/assert.ts';
-import { concatBytes } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { wholeOf } from '../../base/async.ts';
 import type { Executor, Files, TransactRun } from '../../base/interfaces.ts';
 import { HostFailure } from './instance.ts';
 import {
@@ -100,10 +100,4 @@ export function threadExecutor(): FiledExecutor {
     },
     close: async () => kept.clear(),
   };
-}
-
-async function wholeOf(pieces: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
-  const all: Uint8Array[] = [];
-  for await (const piece of pieces) all.push(piece);
-  return concatBytes(...all);
 }

@@ -1,6 +1,7 @@
 /** The worker that runs jobs, audits receipts, and folds provisional results. */
 import '../zod-setup.ts';
 
+import { wholeOf } from '../../../node/base/async.ts';
 import { SqlError } from '../../../node/base/sql-error.ts';
 import { queryEvents, type SqlRequest } from '../../../node/client/engines/sql/generator.ts';
 import { runJob } from '../../../node/client/jobs/generator.ts';
@@ -20,7 +21,7 @@ import nqueens from '../../../programs/jobs/nqueens/nqueens.wasm';
 import primes from '../../../programs/jobs/primes/primes.wasm';
 import topwords from '../../../programs/jobs/topwords/topwords.wasm';
 import wordcount from '../../../programs/jobs/wordcount/wordcount.wasm';
-import { concatBytes, utf8 } from '../../../protocol/bytes.ts';
+import { utf8 } from '../../../protocol/bytes.ts';
 import { portableKeys } from '../../../protocol/crypto/signature.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
@@ -116,11 +117,7 @@ async function guess(
   access: NodeAccess,
 ): Promise<Uint8Array | null> {
   const node = clientOf(access);
-  const blob = async (cid: string): Promise<Uint8Array> => {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of node.getBlob(parseCid(cid)!)) pieces.push(piece);
-    return concatBytes(...pieces);
-  };
+  const blob = (cid: string): Promise<Uint8Array> => wholeOf(node.getBlob(parseCid(cid)!));
   const work = {
     program: await blob(program),
     parameters: utf8(parameters),

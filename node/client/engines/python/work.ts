@@ -11,8 +11,8 @@
  *
  * The source is public: validators and readers of the receipt see it.
  */
-import { joinBytes } from '../../../../protocol/bytes.ts';
 import { claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
+import { wholeWithin } from '../../../base/async.ts';
 import { timedCall, timeVariable, withTime } from '../../../engines/python/clock.ts';
 import { passedSource } from '../../../engines/python/loader.ts';
 import {
@@ -165,16 +165,12 @@ async function readScript(script: JobFile, { host }: EngineContext): Promise<Sid
       `${file.name} is a notebook`,
       'Export it: jupyter nbconvert --to script NOTEBOOK',
     );
-  const pieces: Uint8Array[] = [];
-  let total = 0;
-  for await (const piece of file.open()) {
-    if ((total += piece.length) > scriptBytesMax)
-      throw notScript(
-        `${file.name} exceeds the limit of ${scriptBytesMax / 2 ** 20} MiB for a script`,
-      );
-    pieces.push(piece);
-  }
-  return { name: file.name, bytes: joinBytes(pieces) };
+  const bytes = await wholeWithin(file.open(), scriptBytesMax);
+  if (bytes === null)
+    throw notScript(
+      `${file.name} exceeds the limit of ${scriptBytesMax / 2 ** 20} MiB for a script`,
+    );
+  return { name: file.name, bytes };
 }
 
 async function readAdded(sources: readonly JobFile[], context: EngineContext): Promise<SideFile[]> {

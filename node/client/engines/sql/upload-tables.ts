@@ -1,7 +1,7 @@
 /** Reads the tables of a query, and makes their items available to the seats, each item once. */
-import { joinBytes } from '../../../../protocol/bytes.ts';
 import type { Cid } from '../../../../protocol/merkle/cid.ts';
 import { itemBytesMax } from '../../../../protocol/params.ts';
+import { wholeOf } from '../../../base/async.ts';
 import { type LoadedTable, readTables, type TableInput } from '../../../engines/sql/load-tables.ts';
 import type { ReadItem } from '../../../program/input.ts';
 import type { DataSetInput } from '../../jobs/host.ts';
@@ -136,8 +136,6 @@ export function rowUpload(session: JobSession): RowUpload {
   };
 }
 
-async function download(cid: Cid, { node, signal }: JobSession): Promise<Uint8Array> {
-  const parts: Uint8Array[] = [];
-  for await (const part of node.getBlob(cid, { signal })) parts.push(part);
-  return joinBytes(parts);
+function download(cid: Cid, { node, signal }: JobSession): Promise<Uint8Array> {
+  return wholeOf(node.getBlob(cid, { signal }));
 }

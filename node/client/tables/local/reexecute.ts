@@ -1,6 +1,6 @@
 /** Re-executes a whole transition locally and compares the result with its record. */
 
-import { joinBytes, sameBytes } from '../../../../protocol/bytes.ts';
+import { sameBytes } from '../../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid, type Cid } from '../../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
@@ -13,6 +13,7 @@ import {
 import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
 import { noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
+import { wholeWithin } from '../../../base/async.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { ClientError } from '../../../program/error.ts';
 import {
@@ -96,14 +97,9 @@ export async function fetchBlob(
   bytesMax: number,
 ): Promise<Uint8Array> {
   const download = async (one: Client): Promise<Uint8Array> => {
-    const pieces: Uint8Array[] = [];
-    let length = 0;
-    for await (const piece of one.getBlob(cid as Cid, { signal })) {
-      length += piece.length;
-      if (length > bytesMax) throw wrongAnswer(`a ${what} that is too long`);
-      pieces.push(piece);
-    }
-    return joinBytes(pieces);
+    const bytes = await wholeWithin(one.getBlob(cid as Cid, { signal }), bytesMax);
+    if (bytes === null) throw wrongAnswer(`a ${what} that is too long`);
+    return bytes;
   };
   try {
     return await askAnyNode(node, download, { signal });
