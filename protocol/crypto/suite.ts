@@ -1,5 +1,4 @@
 /** The interface of the cryptography that a host injects: signatures and VRF. */
-import type { SignatureDomain } from './domain.ts';
 
 /** Verifies signatures and VRF proofs, with the same result on every host. */
 export type CryptoSuite = {
@@ -27,5 +26,3 @@ export type SeatKeys = {
   /** HMAC-SHA-256 under one of the seat's secrets, for salts. */
   readonly keyedHash: (bytes: Uint8Array) => Uint8Array;
 };
-
-export type { SignatureDomain };

@@ -62,11 +62,6 @@ export function vrfProver(secretKey: Uint8Array): VrfProver {
   return { publicKey, prove };
 }
 
-/** The proof and output of one input under a 32-byte RFC 8032 secret key. */
-export function vrfProve(secretKey: Uint8Array, alpha: Uint8Array): VrfProof {
-  return vrfProver(secretKey).prove(alpha);
-}
-
 /**
  * The 64-byte output that `proof` proves for `alpha`, or null if the proof is invalid.
  *

@@ -21,7 +21,8 @@ import { laneItemCount } from '../job/split.ts';
 import { type LaneClaim, statementKinds } from '../job/statement.ts';
 import { digestBytes, heightMax, seatCountMax, waveCountMax } from '../params.ts';
 import type { Ratio } from '../ratio.ts';
-import { type WaveTable, waveTable } from '../sampling/plan.ts';
+import type { AcceptTable } from '../sampling/accept-table.ts';
+import { waveTable } from '../sampling/plan.ts';
 
 /**
  * Maximum number of slots in a lane. Waves draw unused seats first, then all the others. A lane draws
@@ -99,7 +100,7 @@ export function isReopened(lane: {
 export function laneTable(
   lane: { readonly waves: readonly { readonly skippedViews: number }[] },
   rules: CommonLaneRules,
-): WaveTable {
+): AcceptTable {
   return waveTable({
     seats: rules.seats,
     adversarial: rules.adversarial,

@@ -54,13 +54,6 @@ export function acceptTable(question: TableQuestion & { readonly rows: number })
   return Array.from({ length: question.rows }, (_, others) => row(others));
 }
 
-/** `min(L(d), K + 1)`, from rows that reach d or reach the cap. */
-export function needed(table: readonly number[], others: number, adversarial: number): number {
-  const row = table[Math.min(others, table.length - 1)] ?? 0;
-  assert(others < table.length || row > adversarial, 'a table has the row that is asked for');
-  return capped(row, adversarial);
-}
-
 function capped(row: number, adversarial: number): number {
   mark('S2');
   return Math.min(row, adversarial + 1);

@@ -281,13 +281,11 @@ export type WaveQuestion = {
   readonly skippedViews: readonly number[];
 };
 
-export type WaveTable = AcceptTable;
-
 /**
  * The table of a lane in its latest wave, for the walk through its whole prefix.
  * @see spec/protocol/sampling.md S12
  */
-export function waveTable(question: WaveQuestion): WaveTable {
+export function waveTable(question: WaveQuestion): AcceptTable {
   mark('S12');
   const { seats, adversarial, loss, lanesMax, perLane, skippedViews } = question;
   const share = drawBudget(skippedViews) * BigInt(lanesMax);

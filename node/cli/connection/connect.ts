@@ -216,8 +216,8 @@ export function shortened(id: string): string {
 }
 
 /** The time since an event: `3 s ago`. */
-export function agoText(timeMs: number, now = Date.now()): string {
-  const ms = now - timeMs;
+export function agoText(timeMs: number): string {
+  const ms = Date.now() - timeMs;
   return Math.round(ms / 1_000) < 0 ? `${spanText(-ms)} ahead` : `${spanText(ms)} ago`;
 }
 

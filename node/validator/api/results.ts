@@ -44,7 +44,7 @@ export function openResults(parts: ApiParts): Results {
   const { node, log } = parts;
   const make = rememberingMaker();
   const receipt = (id: Uint8Array): Promise<Uint8Array> =>
-    make(`receipt ${hex(id)}`, 'receipts or results', async () => {
+    make(`receipt ${hex(id)}`, async () => {
       const bytes = await node.receipt(id);
       log({ kind: 'receipt', job: hex(id), bytes: bytes.length });
       return bytes;
@@ -57,7 +57,7 @@ export function openResults(parts: ApiParts): Results {
     result: async (id) => {
       const view = await endedJob(parts, id);
       if (view.state !== 'settled') throw withoutResult(view);
-      return make(`result ${hex(id)}`, 'receipts or results', async () =>
+      return make(`result ${hex(id)}`, async () =>
         settle(parts, await node.receipt(id), AbortSignal.timeout(makingMsMax)),
       );
     },
@@ -125,7 +125,7 @@ async function settle(
 }
 
 type Making = () => Promise<Uint8Array>;
-type Maker = (name: string, what: string, making: Making) => Promise<Uint8Array>;
+type Maker = (name: string, making: Making) => Promise<Uint8Array>;
 
 /** Concurrent requests for the same result share one computation; beyond the limit, others fail. */
 function rememberingMaker(): Maker {
@@ -147,7 +147,7 @@ function rememberingMaker(): Maker {
       heldBytes -= length;
     }
   };
-  return (name, what, work) => {
+  return (name, work) => {
     const bytes = large?.name === name ? large.bytes : remembered.get(name);
     if (bytes !== undefined) return Promise.resolve(bytes);
     let made = making.get(name);
@@ -155,7 +155,7 @@ function rememberingMaker(): Maker {
       if (making.size >= makingCountMax)
         throw new ApiServerError({
           code: 'API_BUSY',
-          what: `${makingCountMax} ${what}`,
+          what: `${makingCountMax} receipts or results`,
           retrySeconds: 2,
         });
       made = work()

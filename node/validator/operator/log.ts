@@ -204,14 +204,13 @@ export function missingLines(log: Log, now: () => number = () => performance.now
 
 /**
  * Logs when clocks start to differ, when they agree again, and repeatedly in between.
- * @param now - A monotonic clock, in milliseconds.
  */
-export function clockLines(log: Log, now: () => number = () => performance.now()) {
+export function clockLines(log: Log) {
   const module = 'clock';
   let sinceMs: number | null = null;
   let loggedAtMs: number | null = null;
   return ({ aheadMs, apart, text }: ClockView): void => {
-    const at = now();
+    const at = performance.now();
     if (text === null) {
       if (loggedAtMs !== null) log.info({ module }, 'the clocks agree again');
       sinceMs = null;

@@ -28,7 +28,6 @@ import {
 import {
   cidShape,
   countShape,
-  type InFormat,
   patchField,
   roundCountMax,
   tableFailureShape,
@@ -79,8 +78,6 @@ const headShape = layouts(
 /** Everything that a reader must know about a table to verify its rows. */
 export type TableHead = ShapeOf<typeof headShape>;
 export const tableHeadCodec: Codec<TableHead> = codec('table', 4_096, headShape);
-
-export type TrieHead = InFormat<TableHead, 2>;
 
 /** The fields that the heads of all formats have. */
 export function commonHeadFields(head: TableHead): Omit<TableHead, 'format'> {

@@ -96,7 +96,6 @@ const bodyShape = extended(receiptFields, {
 export type Receipt = ShapeOf<typeof bodyShape>;
 export type ReceiptLane = ShapeOf<typeof laneShape>;
 export type LoggedStatement = ShapeOf<typeof loggedShape>;
-export type ProvedHeader = ShapeOf<typeof provedHeaderShape>;
 
 const receiptShape: Shape<Receipt> = {
   write: (receipt) => bodyShape.write(receipt),

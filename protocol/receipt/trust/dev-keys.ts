@@ -54,16 +54,6 @@ function seatWith(index: number, keysOf: DevNetwork['keysOf']): Seat {
   return seat;
 }
 
-/** Dev seats 0 to `count - 1` as a genesis lists them. */
-export function devSeats(count: number): readonly Seat[] {
-  return seatsWith(count, undefined);
-}
-
-function seatsWith(count: number, keysOf: DevNetwork['keysOf']): readonly Seat[] {
-  assert(count >= 0 && count <= devSeatCountMax, 'a development network is small');
-  return Array.from({ length: count }, (_, index) => seatWith(index, keysOf));
-}
-
 /** The keys of a dev account, which has tokens in every development network. */
 export function devAccount(index: number): SeatKeys {
   assert(index >= 0 && index < devAccountCount, 'ten dev accounts are funded');
@@ -91,6 +81,7 @@ export function devGenesis({
   keysOf,
 }: DevNetwork): Genesis {
   assert(count >= seatCountMin, 'a network has at least four seats');
+  assert(count <= devSeatCountMax, 'a development network is small');
   mark('V2');
   const accounts = Array.from({ length: devAccountCount }, (_, index) => ({
     key: (keysOf ?? portableKeys)(devAccountSeed(index)).publicKey,
@@ -101,7 +92,7 @@ export function devGenesis({
     nonce,
     timeMs,
     parameters: defaultParameters(version),
-    seats: seatsWith(count, keysOf),
+    seats: Array.from({ length: count }, (_, index) => seatWith(index, keysOf)),
     accounts,
     contracts: 'fees',
     ...(featuresOf(version).entryFees ? laterRules : {}),

@@ -14,7 +14,6 @@ export const trieTags = { row: 0x10, branch: 0x11, root: 0x12 } as const;
 const countBytes = 6;
 const countLimit = 2 ** (8 * countBytes);
 const fixedSummaryBytes = 2 + 2 * countBytes + digestBytes;
-export const summaryBytesMax = fixedSummaryBytes + pathBytesMax;
 
 /**
  * A row has a line, and a branch has children. A *stub* has neither: it stands for a row or a branch that

@@ -148,11 +148,7 @@ export function witnessRowCount(bytes: Uint8Array): number {
 }
 
 /** Null if the witness is malformed. The caller must compare its root. */
-export function decodeWitness(bytes: Uint8Array): TrieView | null {
-  return unpaced(readWitness(bytes));
-}
-
-function* readWitness(bytes: Uint8Array): Paced<TrieView | null> {
+export function* readWitness(bytes: Uint8Array): Paced<TrieView | null> {
   const witness = tryDecode(witnessCodec, bytes);
   if (witness === null) return null;
   const { separator, stubs, lines } = witness;

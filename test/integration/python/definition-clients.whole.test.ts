@@ -21,8 +21,9 @@ import {
   verify,
 } from '../../../node/client/index.ts';
 import { hex } from '../../../protocol/bytes.ts';
+import { unpaced } from '../../../protocol/pace.ts';
 import { TrieNode } from '../../../protocol/table/trie/node.ts';
-import { decodeWitness, encodeWitness } from '../../../protocol/table/trie/witness.ts';
+import { encodeWitness, readWitness } from '../../../protocol/table/trie/witness.ts';
 import notesDefinition from '../../fixtures/notes/source/program.ts';
 import trackerDefinition from '../../fixtures/tracker/source/program.ts';
 import { anwansi, newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
@@ -333,7 +334,7 @@ function replacingSecret(replace: (row: TrieNode) => TrieNode[]) {
     if (node.left) return [node.left, node.right!].flatMap(piecesOf);
     return node.line?.includes('secret') ? replace(node) : [node];
   };
-  return (bytes: Buffer) => encodeWitness('/', piecesOf(decodeWitness(bytes)!.top!));
+  return (bytes: Buffer) => encodeWitness('/', piecesOf(unpaced(readWitness(bytes))!.top!));
 }
 
 const forgeries: Record<string, (witness: Buffer) => Uint8Array> = {

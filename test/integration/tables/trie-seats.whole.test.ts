@@ -15,9 +15,10 @@ import {
 } from '../../../node/validator/tables/trie/requests.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { unpaced } from '../../../protocol/pace.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
-import { decodeWitness, witnessOf } from '../../../protocol/table/trie/witness.ts';
+import { readWitness, witnessOf } from '../../../protocol/table/trie/witness.ts';
 import {
   accountsBatch,
   applyAt,
@@ -128,7 +129,7 @@ test('a holder that lies about witnesses and claims changes no row, and stops no
   let lieCount = 0;
   /** By turns: a changed witness, one that shows nothing, and none. */
   const forged = (honest: Uint8Array): Uint8Array => {
-    const view = decodeWitness(honest);
+    const view = unpaced(readWitness(honest));
     const turn = lieCount++ % 3;
     if (view === null || turn === 2) return new Uint8Array(0);
     return turn === 0 ? honest.with(-4, honest.at(-4)! ^ 1) : witnessOf(view, []);

@@ -19,7 +19,7 @@ import {
   order,
 } from '../../../protocol/crypto/point.ts';
 import { signer } from '../../../protocol/crypto/signature.ts';
-import { candidateOf, challengeOf, vrfProve, vrfVerify } from '../../../protocol/crypto/vrf.ts';
+import { candidateOf, challengeOf, vrfProver, vrfVerify } from '../../../protocol/crypto/vrf.ts';
 
 const sodium = openSodium()!;
 
@@ -87,7 +87,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     const secret = fc.uint8Array({ minLength: 32, maxLength: 32 });
     const property = fc.property(secret, fc.uint8Array(), fc.nat(639), (key, input, bit) => {
       const { publicKey: own, sign } = signer(key);
-      const proved = vrfProve(key, input);
+      const proved = vrfProver(key).prove(input);
       for (const library of [sodium, hostLibrary]) {
         expect(library.signer(key)(input)).toEqual(sign(input));
         expect(library.prover(key)(input)).toEqual(proved);
@@ -126,7 +126,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
   });
 
   test('refuses small-order and non-canonical points, boundary scalars and wrong lengths', () => {
-    const { proof } = vrfProve(secretKey, alpha);
+    const { proof } = vrfProver(secretKey).prove(alpha);
     const changed = (at: number, part: Uint8Array): Uint8Array =>
       concatBytes(proof.subarray(0, at), part, proof.subarray(at + part.length));
     const others = [

@@ -23,7 +23,7 @@ import { stream } from '../../../protocol/crypto/stream.ts';
 import {
   possessesVrfKey,
   vrfPossession,
-  vrfProve,
+  vrfProver,
   vrfVerify,
 } from '../../../protocol/crypto/vrf.ts';
 import { recent } from '../../../protocol/lru.ts';
@@ -235,7 +235,7 @@ describe('VRF', () => {
   test('has the three examples of RFC 9381', () => expect(vectors).toHaveLength(3));
 
   test.each(vectors)('matches RFC 9381 appendix B.3, alpha "$alpha"', (vector) => {
-    const { proof, output } = vrfProve(bytes(vector.sk), bytes(vector.alpha));
+    const { proof, output } = vrfProver(bytes(vector.sk)).prove(bytes(vector.alpha));
     expect(hex(proof)).toBe(vector.pi);
     expect(hex(output)).toBe(vector.beta);
     const verified = vrfVerify(bytes(vector.pk), bytes(vector.alpha), bytes(vector.pi));

@@ -10,13 +10,13 @@ import {
   scalarBytes,
   sha512Of,
 } from '../../../protocol/crypto/point.ts';
-import { vrfProve, vrfVerify } from '../../../protocol/crypto/vrf.ts';
+import { vrfProver, vrfVerify } from '../../../protocol/crypto/vrf.ts';
 
 test('proofs with torsion in Gamma sometimes verify, and always to the same output', () => {
   const secretKey = new Uint8Array(32).fill(5);
   const alpha = utf8('input');
   const { scalar, pointBytes: key } = ed25519.utils.getExtendedPublicKey(secretKey);
-  const honest = vrfProve(secretKey, alpha);
+  const honest = vrfProver(secretKey).prove(alpha);
   const gamma = decodePoint(honest.proof.subarray(0, 32))!;
   const point = gamma.multiply(Curve.Fn.inv(scalar));
   const orderTwo = Curve.fromAffine({ x: 0n, y: Curve.Fp.ORDER - 1n });

@@ -17,8 +17,8 @@ import {
   devAccount,
   devAccountSeed,
   devGenesis,
+  devSeat,
   devSeatKeys,
-  devSeats,
 } from '../../../protocol/receipt/trust/dev-keys.ts';
 import {
   checkpointOf,
@@ -54,7 +54,10 @@ describe('trust', () => {
     ],
     [
       'with other seats',
-      () => ({ ...checkpointOf(made.world.genesis, devPolicy), seats: devSeats(4) }),
+      () => ({
+        ...checkpointOf(made.world.genesis, devPolicy),
+        seats: Array.from({ length: 4 }, (_, at) => devSeat(at)),
+      }),
       'AUDIT_TRUST_CONTRADICTION',
     ],
   ])('%s: cannot tell, even if the fold is run', (_, trust, code) => {
@@ -194,7 +197,7 @@ describe('development networks', () => {
     const network = found.findings.find(({ check }) => check === 'network')!;
     expect(network.because).toContain('its keys are public');
     expect(isDevGenesis(genesis)).toBe(true);
-    expect(isDevGenesis({ seats: devSeats(31) })).toBe(true);
+    expect(isDevGenesis({ seats: Array.from({ length: 31 }, (_, at) => devSeat(at)) })).toBe(true);
     const swapped = [...genesis.seats].reverse();
     expect(isDevGenesis({ seats: swapped })).toBe(false);
     expect(isDevGenesis({ seats: Array.from({ length: 32 }, () => genesis.seats[0]!) })).toBe(

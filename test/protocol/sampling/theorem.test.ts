@@ -10,7 +10,6 @@ import { add, compare, multiply, one, type Ratio, ratio, zero } from '../../../p
 import {
   acceptTable,
   laneTable,
-  needed,
   type TableQuestion,
 } from '../../../protocol/sampling/accept-table.ts';
 
@@ -153,10 +152,6 @@ describe('the accept table', () => {
 
   test('is capped at K + 1 and extends beyond its last row', () => {
     const question = { seats: 64, adversarial: 13, loss: power(9) };
-    const rows = acceptTable({ ...question, rows: 4 });
-    expect(needed(rows, 3, 13)).toBe(14);
-    expect(needed(rows, 50, 13)).toBe(14);
-    expect(() => needed(rows.slice(0, 2), 2, 13)).toThrow('the row');
     const table = laneTable(question);
     expect([0, 1, 2, 3, 4, 63].map(table.needed)).toEqual([11, 12, 13, 14, 14, 14]);
     expect(laneTable(question)).toBe(table);

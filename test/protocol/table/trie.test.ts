@@ -7,6 +7,7 @@ import { fillView } from '../../../node/program/local-tries.ts';
 import { byteText, hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
+import { unpaced } from '../../../protocol/pace.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
 import { compareKeys, textAt } from '../../../protocol/table/row.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
@@ -22,8 +23,8 @@ import {
 import {
   answerBytes,
   answerBytesMax,
-  decodeWitness,
   encodeWitness,
+  readWitness,
   viewOfWitness,
   witnessOf,
 } from '../../../protocol/table/trie/witness.ts';
@@ -271,7 +272,7 @@ describe('a witness', () => {
       const text = Array.from({ length: below(3) }, () => `${pick(lines)}\n`).join('');
       const summaries = summariesOf(Array.from({ length: below(3) }, stub));
       const bytes = dagCbor.encode([pick([null, utf8('a')]), summaries, utf8(text)]);
-      outcomes.add(decodeWitness(bytes) === null);
+      outcomes.add(unpaced(readWitness(bytes)) === null);
       expect(matches(bytes)).toBe(false);
     }
     expect(outcomes.size).toBe(2);

@@ -17,7 +17,7 @@ import {
   verifySignature,
 } from '../../../protocol/crypto/signature.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { vrfProve, vrfProver, vrfVerify } from '../../../protocol/crypto/vrf.ts';
+import { vrfProver, vrfVerify } from '../../../protocol/crypto/vrf.ts';
 import { type AdversaryName, assumedAdversary, jobId } from '../../../protocol/job/job.ts';
 import { messageHash } from '../../../protocol/job/statement.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
@@ -167,7 +167,7 @@ function cryptoVectors(): Readonly<Record<string, Vectors>> {
       seeds.map((seed) => ({ secretKey: seatSecrets(seed).vrf, input: some('input') })),
       ({ secretKey, input }) => {
         const { publicKey } = vrfProver(secretKey);
-        const { proof } = vrfProve(secretKey, input);
+        const { proof } = vrfProver(secretKey).prove(input);
         return { publicKey, proof, output: vrfVerify(publicKey, input, proof) };
       },
     ),

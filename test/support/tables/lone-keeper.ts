@@ -10,8 +10,9 @@ import { startTrieSurveyor } from '../../../node/validator/tables/trie/survey.ts
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { type TrieHead, tableStore } from '../../../protocol/ledger/tables/store.ts';
+import { type TableHead, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
+import type { InFormat } from '../../../protocol/table/encoding/rounds.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
 import { ChangeWriter, publishVersion, trieSize } from '../../../protocol/table/trie/patch.ts';
@@ -35,7 +36,7 @@ export class TableHistory {
   readonly views = new Map<string, TrieView>();
   readonly blobs = new Map<string, Uint8Array>();
   view: TrieView;
-  head: TrieHead;
+  head: InFormat<TableHead, 2>;
   servesPatches = true;
   servesRows = true;
   witnessBytes = 0;

@@ -2,7 +2,11 @@
 
 import { erasKey } from '../../../protocol/ledger/tables/eras.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
-import { type TrieHead, tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
+import {
+  type TableHead,
+  tableHeadCodec,
+  tableKeys,
+} from '../../../protocol/ledger/tables/store.ts';
 import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import {
@@ -20,6 +24,7 @@ import {
   issueTrieRowsProof,
   type TrieRowsProof,
 } from '../../../protocol/receipt/table/rows-proof.ts';
+import type { InFormat } from '../../../protocol/table/encoding/rounds.ts';
 import { devWorld } from '../ledger/world.ts';
 import { proofOf } from '../receipt/state-proof-scene.ts';
 import { inFormat2 } from './tags.ts';
@@ -55,7 +60,7 @@ export function trieScene(version = 6) {
   const record = (number: number): Uint8Array => state(tableKeys.transition(table, number));
   const headState = state(tableKeys.head(table));
   /** A proof, signed by a quorum, of a head that the ledger never had. */
-  const plantedHead = (changes: Partial<TrieHead>): Uint8Array => {
+  const plantedHead = (changes: Partial<InFormat<TableHead, 2>>): Uint8Array => {
     const key = tableKeys.head(table);
     const value = tableHeadCodec.encode({ ...head, ...changes });
     return state(key, { map: mapUpdate(world.tip.map, [{ key, value }]) });
