@@ -3,7 +3,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { mapPaced, type Paced } from '../../../protocol/pace.ts';
-import { issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
 import { quoted, textAt } from '../../../protocol/table/row.ts';
 import { nodeWork, TrieNode } from '../../../protocol/table/trie/node.ts';
@@ -78,11 +78,11 @@ export function trieVersionReader(tables: NodeTables): VersionReader {
       return {
         value: () => valueOfLine(view.find(path).row?.line, quoted(key)),
         proof: async (state) =>
-          issueTrieRowProof(
-            state,
+          issueTableProof(state, {
+            kind: 'trieRow',
             key,
-            await runInSlices(pacedWitness(view, queries, answerBytes)),
-          ),
+            witness: await runInSlices(pacedWitness(view, queries, answerBytes)),
+          }),
       };
     },
     isFilledPrefix: async ({ table, head, key }, signal) => {

@@ -21,10 +21,7 @@ import {
 import { recent } from '../../../protocol/lru.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
-import {
-  issueOrderReceipt,
-  issueTransitionReceipt,
-} from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
@@ -207,7 +204,7 @@ function transitionRoutes({ node, stateProof }: ApiParts, reader: TableReader): 
       // Proofs come from the state on disk, which can be a block behind.
       if (value === null || transitionCodec.decode(value).number !== number)
         throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the record' });
-      return bytesResponse(issueTransitionReceipt(state), cborType);
+      return bytesResponse(issueTableProof(state, { kind: 'transition' }), cborType);
     }),
     route(routes.transitionCost, ({ params: { address, number } }) =>
       json(
@@ -290,7 +287,7 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): reado
       const { value } = stateProofCodec.decode(state);
       if (value === null || orderEntryCodec.decode(value).kind !== 'ended')
         throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'storing the outcome' });
-      const receipt = issueOrderReceipt(state);
+      const receipt = issueTableProof(state, { kind: 'order' });
       return outcomes === null
         ? bytesResponse(receipt, cborType)
         : bytesResponse(orderResultCodec.encode({ receipt, outcomes }), orderResultType);

@@ -11,7 +11,7 @@ import { frontVersion } from '../magic.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 import { pageProofFields } from './legacy/pages.ts';
 import { outcomeShape } from './outcome.ts';
-import { type KeyRange, rangeLimits, rangeShape } from './range.ts';
+import { rangeLimits, rangeShape } from './range.ts';
 import { rowWitnessBytesMax } from './trie-rows.ts';
 
 export const tableProofMagic = 'anwansi-table-proof';
@@ -35,9 +35,13 @@ const tableProofShape = struct({
   state: bytesUpTo(stateProofBytesMax),
   about: union({
     row: struct({ key: sizedText(rowKeyBytesMax, 1), ...pageProofFields }),
+    /** The state proof is of the transition's record. */
     transition: struct({}),
+    /** The state proof is of the entry of an order that has ended. */
     order: struct({}),
+    /** The witness shows the key's row or its absence in the head's version, and no other row. */
     trieRow: struct({ key: sizedText(rowKeyBytesMax, 1), witness: bytesUpTo(rowWitnessBytesMax) }),
+    /** The witness answers the range's query in the head's version, and shows no other row. */
     range: struct({ range: rangeShape, witness: bytesUpTo(rangeLimits.witnessBytes) }),
     outcome: outcomeShape,
   }),
@@ -61,20 +65,6 @@ export function issueTableProof(state: Uint8Array, about: TableProof['about']): 
   return tableProofCodec.encode({ magic: tableProofMagic, version, state, about });
 }
 
-/** @param witness - Shows the key's row or its absence in the head's version, and no other row. */
-export function issueTrieRowProof(state: Uint8Array, key: string, witness: Uint8Array): Uint8Array {
-  return issueTableProof(state, { kind: 'trieRow', key, witness });
-}
-
-/** @param witness - Answers the range's query in the head's version, and shows no other row. */
-export function issueRangeProof(
-  state: Uint8Array,
-  range: KeyRange,
-  witness: Uint8Array,
-): Uint8Array {
-  return issueTableProof(state, { kind: 'range', range, witness });
-}
-
 /** @param state - As in the receipt of the order. @throws InvalidRow */
 export function issueOutcomeProof(
   state: Uint8Array,
@@ -91,14 +81,4 @@ export function isAboutRow(
   about: TableProof['about'],
 ): about is Extract<TableProof['about'], { kind: 'row' | 'trieRow' }> {
   return about.kind === 'row' || about.kind === 'trieRow';
-}
-
-/** @param state - A state proof of the transition's record. */
-export function issueTransitionReceipt(state: Uint8Array): Uint8Array {
-  return issueTableProof(state, { kind: 'transition' });
-}
-
-/** @param state - A state proof of the entry of an order that has ended. */
-export function issueOrderReceipt(state: Uint8Array): Uint8Array {
-  return issueTableProof(state, { kind: 'order' });
 }

@@ -6,7 +6,7 @@ import { nativeSuite } from '../../../node/base/crypto.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { auditTableHistory } from '../../../protocol/receipt/table/history.ts';
 import { isTableHistory } from '../../../protocol/receipt/table/history-proof.ts';
-import { issueTrieRowProof } from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import {
   auditRowsProof,
   isRowsProof,
@@ -92,7 +92,7 @@ test('without its state proof, the proof of a row in a large table has less than
     expect(checkTrieRows(view.root, witness, [key]).value).toEqual([
       { key, value: cents(1_000_000) },
     ]);
-    return issueTrieRowProof(new Uint8Array(0), key, witness).length;
+    return issueTableProof(new Uint8Array(0), { kind: 'trieRow', key, witness }).length;
   });
   expect(Math.max(...sizes)).toBeLessThan(1_500);
 });

@@ -11,9 +11,8 @@ import { mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import type { OutcomeInclusion } from '../../../protocol/receipt/table/outcome.ts';
 import {
-  issueOrderReceipt,
   issueOutcomeProof,
-  issueRangeProof,
+  issueTableProof,
   tableProofMagic,
 } from '../../../protocol/receipt/table/proof.ts';
 import { type KeyRange, rangeQuery } from '../../../protocol/receipt/table/range.ts';
@@ -186,7 +185,7 @@ export function partScene(version = 6) {
   const head = state(tableKeys.head(table));
   const view = world.host.tries.get(world.head(table).root)!;
   const range = (asked: KeyRange, witness = rangeWitness(view, asked), of = head) =>
-    issueRangeProof(of, asked, witness);
+    issueTableProof(of, { kind: 'range', range: asked, witness });
   const all = rangeOf('ama/');
   const first = rangeOf('ama/', { limit: 1 });
   const honest = {
@@ -196,9 +195,9 @@ export function partScene(version = 6) {
     none: range(rangeOf('eve/')),
     applied: outcome(3),
     refused: outcome(2),
-    receipt: issueOrderReceipt(state(done)),
-    failed: issueOrderReceipt(state(failed)),
-    stepped: issueOrderReceipt(state(stepped)),
+    receipt: issueTableProof(state(done), { kind: 'order' }),
+    failed: issueTableProof(state(failed), { kind: 'order' }),
+    stepped: issueTableProof(state(stepped), { kind: 'order' }),
   };
   const inVersion = (bytes: Uint8Array, version: number): Uint8Array =>
     bytes.with(tableProofMagic.length + 2, version);

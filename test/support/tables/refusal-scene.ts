@@ -3,11 +3,7 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
-import {
-  issueOrderReceipt,
-  issueOutcomeProof,
-  issueTransitionReceipt,
-} from '../../../protocol/receipt/table/proof.ts';
+import { issueOutcomeProof, issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { TableChangeOf } from '../../../protocol/table/encoding/change.ts';
 import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
@@ -59,8 +55,10 @@ export function refusalScene() {
     const ended = state(orderKeys.order(table, record));
     return {
       input: linesOf(messages.map((message) => ({ key: 'k', message }))),
-      receipt: issueOrderReceipt(ended),
-      transition: issueTransitionReceipt(state(tableKeys.transition(table, record.number))),
+      receipt: issueTableProof(ended, { kind: 'order' }),
+      transition: issueTableProof(state(tableKeys.transition(table, record.number)), {
+        kind: 'transition',
+      }),
       outcome: (line: number): Uint8Array => {
         const outcomes = groupLogCodec.decode(world.host.get(log!.cid)).outcomes![0]!;
         return issueOutcomeProof(ended, { lines: order.lines, outcomes }, line);

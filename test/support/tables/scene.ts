@@ -16,7 +16,7 @@ import {
   type RowProofPieces,
   type RowsProofPieces,
 } from '../../../protocol/receipt/table/legacy/issue.ts';
-import { issueTransitionReceipt } from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { type RowsProof, rowsProofCodec } from '../../../protocol/receipt/table/rows-proof.ts';
 import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
@@ -54,7 +54,7 @@ export function tableScene(adversary: AdversaryName = '1/5') {
     };
   };
   const receipt = (number: number): Uint8Array =>
-    issueTransitionReceipt(state(tableKeys.transition(table, number)));
+    issueTableProof(state(tableKeys.transition(table, number)), { kind: 'transition' });
   const head = world.head(table);
   const recordState = (number: number): Uint8Array => state(tableKeys.transition(table, number));
   /** Version 1 lies between the records 0 and 1. */
@@ -118,11 +118,13 @@ export function tableScene(adversary: AdversaryName = '1/5') {
     ],
     [
       'a record under another key',
-      issueTransitionReceipt(planted(elsewhere, transitionCodec.encode(world.records(table)[1]!))),
+      issueTableProof(planted(elsewhere, transitionCodec.encode(world.records(table)[1]!)), {
+        kind: 'transition',
+      }),
       'AUDIT_TABLE',
     ],
     ['a transition that never was', receipt(3), 'AUDIT_TABLE'],
-    ['a head as a receipt', issueTransitionReceipt(a.state), 'AUDIT_TABLE'],
+    ['a head as a receipt', issueTableProof(a.state, { kind: 'transition' }), 'AUDIT_TABLE'],
     ['rows of the next version', rowsProof({}, head), 'AUDIT_ROW'],
     ['rows with other lines', rowsProof({ linesOf: () => linesOf([['a', 1]]) }), 'AUDIT_ROW'],
     ['rows under another number', rowsProof({ tableVersion: 2, later: null }), 'AUDIT_TABLE'],

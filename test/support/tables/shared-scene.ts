@@ -9,11 +9,7 @@ import {
   type TableHistoryProof,
   tableHistoryMagic,
 } from '../../../protocol/receipt/table/history-proof.ts';
-import {
-  issueOrderReceipt,
-  issueTransitionReceipt,
-  tableProofMagic,
-} from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import { devWorld } from '../ledger/world.ts';
 import { proofOf } from '../receipt/state-proof-scene.ts';
 import { bankId, TableWorld } from './world.ts';
@@ -48,25 +44,33 @@ export function sharedScene() {
   const history = (changes: Partial<TableHistoryProof>): Uint8Array =>
     issueTableHistory({ ...claim, eras, ...changes });
   const honest = {
-    order: issueOrderReceipt(state(keyOf(1))),
-    failed: issueOrderReceipt(state(keyOf(2))),
-    single: issueOrderReceipt(state(keyOf(3))),
-    group: issueTransitionReceipt(record(1)),
+    order: issueTableProof(state(keyOf(1)), { kind: 'order' }),
+    failed: issueTableProof(state(keyOf(2)), { kind: 'order' }),
+    single: issueTableProof(state(keyOf(3)), { kind: 'order' }),
+    group: issueTableProof(record(1), { kind: 'transition' }),
     eras: history({}),
     both: history({ records: [record(1), record(2)] }),
     records: issueTableHistory({ ...claim, records: [record(1), record(2)] }),
   };
   const rejected: readonly (readonly [name: string, bytes: Uint8Array, code: string])[] = [
-    ['a waiting order', issueOrderReceipt(state(keyOf(1), early)), 'AUDIT_TABLE'],
-    ['an absent order', issueOrderReceipt(state(keyOf(1, 0))), 'AUDIT_TABLE'],
+    ['a waiting order', issueTableProof(state(keyOf(1), early), { kind: 'order' }), 'AUDIT_TABLE'],
+    ['an absent order', issueTableProof(state(keyOf(1, 0)), { kind: 'order' }), 'AUDIT_TABLE'],
     [
       'an order under another writer',
-      issueOrderReceipt(moved(keyOf(1), keyOf(1, 0))),
+      issueTableProof(moved(keyOf(1), keyOf(1, 0)), { kind: 'order' }),
       'AUDIT_TABLE',
     ],
-    ['an order under another tag', issueOrderReceipt(moved(keyOf(1), keyOf(2))), 'AUDIT_TABLE'],
-    ['a record as an order', issueOrderReceipt(record(1)), 'AUDIT_TABLE'],
-    ['an order as a record', issueTransitionReceipt(state(keyOf(1))), 'AUDIT_TABLE'],
+    [
+      'an order under another tag',
+      issueTableProof(moved(keyOf(1), keyOf(2)), { kind: 'order' }),
+      'AUDIT_TABLE',
+    ],
+    ['a record as an order', issueTableProof(record(1), { kind: 'order' }), 'AUDIT_TABLE'],
+    [
+      'an order as a record',
+      issueTableProof(state(keyOf(1)), { kind: 'transition' }),
+      'AUDIT_TABLE',
+    ],
     [
       'an order in format 1',
       honest.order.with(tableProofMagic.length + 2, 1),

@@ -5,11 +5,7 @@ import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { mapGet, mapUpdate } from '../../../protocol/merkle/map.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
-import {
-  issueOrderReceipt,
-  issueTransitionReceipt,
-  issueTrieRowProof,
-} from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { devWorld } from '../ledger/world.ts';
 import { mutations } from '../receipt/forger.ts';
 import { proofOf } from '../receipt/state-proof-scene.ts';
@@ -32,11 +28,12 @@ export function splitScene() {
   const keyOf = (writer: number): Uint8Array =>
     orderKeys.order(table, { writer: world.address(writer), tag: orders[writer]!.tag });
   world.step(...orders.map((order, writer) => [writer, order] as const));
-  const waiting = issueOrderReceipt(state(keyOf(0)));
+  const waiting = issueTableProof(state(keyOf(0)), { kind: 'order' });
   world.settle(table);
 
   const witness = witnessFor(world.host.tries.get(world.head(table).root)!, ['a']);
-  const row = (head: Uint8Array): Uint8Array => issueTrieRowProof(head, 'a', witness);
+  const row = (head: Uint8Array): Uint8Array =>
+    issueTableProof(head, { kind: 'trieRow', key: 'a', witness });
   /** State proofs that a quorum has signed, each with one field of the entry changed. */
   const planted = (key: Uint8Array): readonly Uint8Array[] =>
     [...mutations(dagCbor.decode<Wire>(mapGet(world.tip.map, key)!))].map((wire) =>
@@ -45,14 +42,14 @@ export function splitScene() {
   return {
     ends: orders.map((order, writer) => endOf(world.outcome(writer, order)!.record)),
     honest: {
-      done: issueOrderReceipt(state(keyOf(0))),
-      failed: issueOrderReceipt(state(keyOf(1))),
-      group: issueTransitionReceipt(state(tableKeys.transition(table, 0))),
+      done: issueTableProof(state(keyOf(0)), { kind: 'order' }),
+      failed: issueTableProof(state(keyOf(1)), { kind: 'order' }),
+      group: issueTableProof(state(tableKeys.transition(table, 0)), { kind: 'transition' }),
       row: row(state(tableKeys.head(table))),
     },
     waiting,
     altered: [
-      ...planted(keyOf(0)).map(issueOrderReceipt),
+      ...planted(keyOf(0)).map((state) => issueTableProof(state, { kind: 'order' })),
       ...planted(tableKeys.head(table)).map(row),
     ],
   };

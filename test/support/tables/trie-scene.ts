@@ -14,12 +14,7 @@ import {
   type TableHistoryProof,
 } from '../../../protocol/receipt/table/history-proof.ts';
 import { issueRowProof } from '../../../protocol/receipt/table/legacy/issue.ts';
-import {
-  issueOrderReceipt,
-  issueTransitionReceipt,
-  issueTrieRowProof,
-  tableProofMagic,
-} from '../../../protocol/receipt/table/proof.ts';
+import { issueTableProof, tableProofMagic } from '../../../protocol/receipt/table/proof.ts';
 import {
   issueTrieRowsProof,
   type TrieRowsProof,
@@ -68,7 +63,7 @@ export function trieScene(version = 6) {
   const witness = (keys: readonly string[], { root }: { root: Uint8Array } = head): Uint8Array =>
     witnessFor(world.host.tries.get(root)!, keys);
   const row = (key: string, shown = witness([key]), of = headState): Uint8Array =>
-    issueTrieRowProof(of, key, shown);
+    issueTableProof(of, { kind: 'trieRow', key, witness: shown });
   const keys = ['a', 'c'];
   const rows = (changes: Partial<TrieRowsProof> = {}): Uint8Array =>
     issueTrieRowsProof({
@@ -80,8 +75,9 @@ export function trieScene(version = 6) {
       ...changes,
     });
   const order = (at: number): Uint8Array =>
-    issueOrderReceipt(
+    issueTableProof(
       state(orderKeys.order(table, { writer: world.address(1), tag: orders[at]!.tag })),
+      { kind: 'order' },
     );
   const claim = {
     since: 1,
@@ -98,8 +94,8 @@ export function trieScene(version = 6) {
     sealed: row('a', undefined, plantedHead({ control })),
     earlier: rows(),
     latest: rows({ state: record(4), later: headState, tableVersion: 5, witness: witness(keys) }),
-    conversion: issueTransitionReceipt(record(2)),
-    group: issueTransitionReceipt(record(4)),
+    conversion: issueTableProof(record(2), { kind: 'transition' }),
+    group: issueTableProof(record(4), { kind: 'transition' }),
     order: order(1),
     alone: order(2),
     records: history(),
@@ -149,5 +145,5 @@ export function deepRowProof({ plantedHead }: ReturnType<typeof trieScene>): Uin
   const { key, rows } = deepChain();
   const view = viewOf(rows, '/');
   const state = plantedHead({ root: view.root, separator: '/' });
-  return issueTrieRowProof(state, key, witnessFor(view, [key]));
+  return issueTableProof(state, { kind: 'trieRow', key, witness: witnessFor(view, [key]) });
 }

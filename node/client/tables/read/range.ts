@@ -3,7 +3,7 @@
 import { assert } from '../../../../protocol/assert.ts';
 import { parseJson } from '../../../../protocol/json.ts';
 import { separatorOf } from '../../../../protocol/ledger/tables/store.ts';
-import { issueRangeProof } from '../../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../../protocol/receipt/table/proof.ts';
 import {
   type KeyRange,
   rangeFlaw,
@@ -100,7 +100,8 @@ export async function provedRange<Value>(
   const subtrees = view.pieces(spanQuery(grains.whole, query));
   if (range.limit === null && subtrees.reduce((sum, { rows }) => sum + rows, 0) > rangeLimits.rows)
     throw tooLarge(range, `${rangeLimits.rows} rows`);
-  const proof = issueRangeProof(stateProofIn(headProof), range, witnessOf(view, [query]));
+  const witness = witnessOf(view, [query]);
+  const proof = issueTableProof(stateProofIn(headProof), { kind: 'range', range, witness });
   const proved = audited(session, table, proof);
   assert(proved.kind === 'range', 'a proof is of the kind that was issued');
   const rows = proved.rows.map(({ key, value }) => ({ key, value: parseJson(value) as Value }));

@@ -13,7 +13,7 @@ import {
 import { emptyMap, mapUpdate } from '../../../../protocol/merkle/map.ts';
 import { auditStateProof, type ProvedEntry } from '../../../../protocol/receipt/state/audit.ts';
 import { isInChain } from '../../../../protocol/receipt/state/expiry-proof.ts';
-import { issueOrderReceipt } from '../../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../../protocol/receipt/table/proof.ts';
 import type { TableView } from '../../../api-schema/table-views.ts';
 import { awakeTimer, poll, wait } from '../../../base/async.ts';
 import { ClientError } from '../../../program/error.ts';
@@ -321,7 +321,7 @@ async function provedOrderFate(
   const entry = store.order(name).get();
   if (entry?.kind === 'waiting') return 'open';
   if (entry !== null)
-    return provedOutcome(session, table, tag, issueOrderReceipt(state.proofs[0]!));
+    return provedOutcome(session, table, tag, issueTableProof(state.proofs[0]!, { kind: 'order' }));
   const kept = store.kept(name.writer).get();
   // The ticket of an order has `since` 0, even if its store has dropped `earliestMs`.
   const fromMs = earliestMs ?? (since === 0 ? latestMs - keptOutcomes.ms : Infinity);

@@ -9,7 +9,7 @@ import {
   transitionCountMax,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
-import { issueTransitionReceipt } from '../../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../../protocol/receipt/table/proof.ts';
 import type { FinalView } from '../keeping.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
 import { recordOfReceipt, type TableJournal } from './journal.ts';
@@ -68,7 +68,7 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
       isDone && batch
         ? ((await parts.readInput(table, batch.cid, batch.bytes)) ?? 'missing')
         : null;
-    const receipt = issueTransitionReceipt(state);
+    const receipt = issueTableProof(state, { kind: 'transition' });
     await journal.add(table, {
       number,
       timeMs,

@@ -18,7 +18,7 @@ import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
-import { issueTrieRowProof } from '../../../../protocol/receipt/table/proof.ts';
+import { issueTableProof } from '../../../../protocol/receipt/table/proof.ts';
 import { devWorld } from '../../../support/ledger/world.ts';
 import { proofOf } from '../../../support/receipt/state-proof-scene.ts';
 import { installAuthenticator } from '../../../support/tables/authenticator.ts';
@@ -53,7 +53,11 @@ async function scene(separator: string | null = '/') {
     const height = served.row();
     const { root } = tableStore(new StateCursor(world.chains[height]!.map)).head(address).get()!;
     const witness = witnessFor(world.host.tries.get(root)!, [key]);
-    return issueTrieRowProof(stateAt(tableKeys.head(address), height), key, witness);
+    return issueTableProof(stateAt(tableKeys.head(address), height), {
+      kind: 'trieRow',
+      key,
+      witness,
+    });
   };
   const fetch = async (url: string, { headers }: RequestInit) => {
     const bytes = answer(new URL(url));
