@@ -77,6 +77,11 @@ export function skips(code: string, because: string): CheckOutcome<never> {
   return { status: 'skipped', code, because, value: null };
 }
 
+/** The outcome of a check that was not reached, because an earlier one did not pass. */
+export function notReached(cause: string | undefined): CheckOutcome<never> {
+  return skips('AUDIT_NOT_REACHED', `not checked, because the "${cause}" check did not pass`);
+}
+
 /** The finding for the outcome of a check. */
 export function findingOf(
   check: Check,

@@ -59,6 +59,7 @@ import {
   fails,
   findingOf,
   holds,
+  notReached,
   skips,
   verdictOf,
 } from '../verdict.ts';
@@ -422,15 +423,7 @@ function fillSkipped(findings: Finding[]): void {
   const cause = findings.findLast(({ check, status }) => status !== 'ok' && !/^same-/.test(check));
   for (const check of checks)
     if (!reported.has(check) && check !== 'fold' && check !== 'reexecution')
-      findings.push(
-        findingOf(
-          check,
-          skips(
-            'AUDIT_NOT_REACHED',
-            `not checked, because the "${cause?.check}" check did not pass`,
-          ),
-        ),
-      );
+      findings.push(findingOf(check, notReached(cause?.check)));
 }
 
 /**

@@ -34,8 +34,8 @@ import {
   type Finding,
   fails,
   holds,
+  notReached,
   reporter,
-  skips,
   verdictOf,
 } from '../verdict.ts';
 import { parseStateProof, type StateProof } from './proof.ts';
@@ -107,7 +107,8 @@ export function auditStateProof(
   const final = finality?.final ?? null;
   const rooted = final && report('history', checkOrigin(proof!, network!, final));
   if (rooted !== null) report('state', checkEntry(proof!, final!, trace));
-  fillSkipped(findings);
+  const cause = findings.findLast(({ status }) => status !== 'ok');
+  for (const check of stateChecks.slice(findings.length)) report(check, notReached(cause?.check));
   const { verdict, code } = verdictOf(findings);
   const proved = verdict === 'verified' ? provedEntry(proof!, network!) : null;
   return { findings, verdict, code, proof, proved, signers: finality?.signers ?? null };
@@ -166,17 +167,4 @@ function checkEntry(
 function provedEntry({ key, value, final }: StateProof, { id }: Network): ProvedEntry {
   const { height, timeMs } = final;
   return { network: id, key, value, height, hash: headerHash(final), timeMs };
-}
-
-/** Adds a finding for each check that was not reached. */
-function fillSkipped(findings: StateFinding[]): void {
-  const reached = findings.length;
-  const cause = findings.findLast(({ status }) => status !== 'ok');
-  for (const check of stateChecks.slice(reached)) {
-    const { status, code, because } = skips(
-      'AUDIT_NOT_REACHED',
-      `not checked, because the "${cause?.check}" check did not pass`,
-    );
-    findings.push({ check, status, code, because });
-  }
 }
