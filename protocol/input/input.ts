@@ -17,6 +17,7 @@
 
 import { mark } from '../assert.ts';
 import { concatBytes, lineFeed, utf8 } from '../bytes.ts';
+import { tryOrNull } from '../errors.ts';
 import { parseJson } from '../json.ts';
 import { itemBytesMax } from '../params.ts';
 import { ProgramError } from '../wasm/error.ts';
@@ -398,11 +399,8 @@ export function linesOfFile(item: Uint8Array, form: InputForm): number {
 
 /** The value of a parameter; undefined if the text is not a JSON object. */
 function givenValue(parameters: string, name: string): unknown {
-  try {
-    return (parseJson(parameters) as Readonly<Record<string, unknown>> | null)?.[name];
-  } catch {
-    return undefined;
-  }
+  const given = tryOrNull(() => parseJson(parameters));
+  return (given as Readonly<Record<string, unknown>> | null)?.[name];
 }
 
 const jsonToken = /"(?:[^"\\]|\\.)*"|[{}[\]:,]|[^\s{}[\]:,"]+/g;

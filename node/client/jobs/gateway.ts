@@ -22,7 +22,7 @@ import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
 import { type FateSource, provedFate, provedValue } from '../accounts/fate.ts';
 import { awaitChainTime, rulesOf } from '../http/catch-up.ts';
-import { ApiError, malformed } from '../http/error.ts';
+import { ApiError, malformed, nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
 
@@ -205,7 +205,7 @@ export async function remoteGateway(
         );
     },
     look: async (job, signal) => {
-      const view = await unlessUnknown(client.job(hex(job), { signal }));
+      const view = await client.job(hex(job), { signal }).catch(nullIfUnknown);
       return view === null ? null : seenJob(view);
     },
     sightings: (job, signal) => sightings(client, hex(job), { ...retryPolicy, signal }),
@@ -280,17 +280,8 @@ async function* sightings(
   for await (const { job: view } of retryStreamWhileDown(open, retryPolicy)) yield seenJob(view);
 }
 
-async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
-  try {
-    return await answer;
-  } catch (error) {
-    // A node that lacks history cannot rule out that the job has run.
-    if (
-      error instanceof ApiError &&
-      error.detail.status === 404 &&
-      error.code !== 'HISTORY_NOT_KEPT'
-    )
-      return null;
-    throw error;
-  }
+function nullIfUnknown(error: unknown): null {
+  // A node that lacks history cannot rule out that the job has run.
+  if (error instanceof ApiError && error.code === 'HISTORY_NOT_KEPT') throw error;
+  return nullIfNotFound(error);
 }

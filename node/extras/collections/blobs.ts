@@ -152,8 +152,8 @@ export async function claimedBlob(
   bytesMax: number,
 ): Promise<Uint8Array | null> {
   if (typeof id !== 'string') return null;
-  return getBlob(collection, id, bytesMax).catch((error: CollectionError) =>
-    error.code === 'COLLECTION_ENTRY_INVALID' ? null : Promise.reject(error),
+  return getBlob(collection, id, bytesMax).catch(
+    nullIfError(CollectionError, 'COLLECTION_ENTRY_INVALID'),
   );
 }
 

@@ -1,5 +1,6 @@
 /** Converts calls of the executor into tasks of a sandbox process, and its replies into outcomes. */
 import { assert } from '../../../protocol/assert.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { placeStates } from '../../../protocol/execution/evaluate.ts';
 import { digestBytes, fuelCallMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
 import type {
@@ -87,11 +88,8 @@ export function executorCalls(
  * the last way in which it can do harm.
  */
 export function answers(task: Task, result: TaskResult): boolean {
-  try {
-    return isAnswer(task, result);
-  } catch {
-    return false; // A required field is missing.
-  }
+  // It throws if a required field is missing.
+  return tryOrNull(() => isAnswer(task, result)) ?? false;
 }
 
 function isAnswer(task: Task, result: TaskResult): boolean {

@@ -1,4 +1,6 @@
 /** The ways in which the cells of a column can become values, in the order of preference. */
+
+import { tryOrNull } from '../../../../protocol/errors.ts';
 import { parseJson } from '../../../../protocol/json.ts';
 import { readMoment } from '../../../engines/reader/cells/dates.ts';
 import { readBoolean } from '../../../engines/reader/cells/words.ts';
@@ -37,11 +39,8 @@ const toInteger: Conversion = (value) =>
     : undefined;
 
 export const toNested: Conversion = (value) => {
-  try {
-    return typeof value === 'string' && /^[[{]/.test(value) ? parseJson(value) : undefined;
-  } catch {
-    return undefined;
-  }
+  if (typeof value !== 'string' || !/^[[{]/.test(value)) return undefined;
+  return tryOrNull(() => parseJson(value)) ?? undefined;
 };
 
 /** As `toISOString` writes it, but with all digits of a longer fraction. */

@@ -9,6 +9,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../../../../../protocol/assert.ts';
+import { unlessThrown } from '../../../../../protocol/errors.ts';
 import { isDue, type Paced, pause, unpaced } from '../../../../../protocol/pace.ts';
 import { textAt } from '../../../../../protocol/table/row.ts';
 import {
@@ -64,13 +65,8 @@ export class LostChunk extends Error {
 }
 
 /** Runs work on chunks. Returns undefined if one of them is lost. */
-export function unlessLost<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof LostChunk) return undefined;
-    throw error;
-  }
+export function unlessLost<T extends object>(work: () => T): T | undefined {
+  return unlessThrown(LostChunk, work) ?? undefined;
 }
 
 /** The same for work with pauses. */
