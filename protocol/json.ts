@@ -88,3 +88,7 @@ export function lostInJson(value: unknown): string | null {
     ? 'an object with a symbol as a key'
     : null;
 }
+
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -52,7 +52,7 @@ export class SortedSet<T extends string | number> {
 }
 
 /** The lowest index below `end` at which a monotonic condition holds, or `end` if there is none. */
-function firstIndex(end: number, holds: (index: number) => boolean): number {
+export function firstIndex(end: number, holds: (index: number) => boolean): number {
   let low = 0;
   let high = end;
   while (low < high) {

@@ -8,9 +8,6 @@ import { timeMsMax } from '../../protocol/params.ts';
 /** A column with a longer value comes after the others. */
 const shortLengthMax = 32;
 
-export const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
-
 /** Stored fields are in alphabetical order. Those that most rows have come first here, the short ones leading. */
 export function columnsOf(records: readonly ReadonlyMap<string, unknown>[]): readonly string[] {
   const rankOf = (name: string): number => {

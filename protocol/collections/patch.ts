@@ -1,5 +1,5 @@
 /** The difference of two JSON values as a JSON Patch (RFC 6902), which needs no common ancestor. */
-import { parseJson } from '../json.ts';
+import { isRecord, parseJson } from '../json.ts';
 import { canonicalJson, valueDepthMax } from './algebras.ts';
 import { CollectionError } from './error.ts';
 import { exactJson } from './json.ts';
@@ -10,8 +10,6 @@ export type PatchStep =
   | { readonly op: 'remove'; readonly path: string };
 
 type JsonParts = Record<string, unknown>;
-const isObject = (value: unknown): value is JsonParts =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const isEqual = (a: unknown, b: unknown): boolean => canonicalJson(a) === canonicalJson(b);
 const copyOf = (value: unknown): unknown => parseJson(exactJson(value, valueDepthMax));
 
@@ -30,7 +28,7 @@ function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep
     { op: 'test', path: below(name), value },
     { op: 'remove', path: below(name) },
   ];
-  if (isObject(from) && isObject(to)) {
+  if (isRecord(from) && isRecord(to)) {
     for (const [name, value] of Object.entries(from))
       yield* Object.hasOwn(to, name) ? stepsOf(value, to[name], below(name)) : removal(name, value);
     for (const [name, value] of Object.entries(to))
@@ -74,13 +72,13 @@ function applyStep(top: JsonParts, { op, path, value }: JsonParts): string | nul
     return 'expected a "path" like /items/0';
   if (op !== 'remove' && value === undefined) return 'expected a "value"';
   const has = (parent: unknown, name: string): parent is JsonParts =>
-    (isObject(parent) || (Array.isArray(parent) && name !== 'length')) &&
+    (isRecord(parent) || (Array.isArray(parent) && name !== 'length')) &&
     Object.hasOwn(parent, name);
   const names = path.split('/').map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
   const last = names.pop()!;
   const parent = names.reduce<unknown>((one, name) => (has(one, name) ? one[name] : null), top);
   const isEnd = Array.isArray(parent) && (last === '-' || last === `${parent.length}`);
-  if (!has(parent, last) && !(op === 'add' && (isEnd || isObject(parent))))
+  if (!has(parent, last) && !(op === 'add' && (isEnd || isRecord(parent))))
     return `there is nothing at ${path}`;
   const parts = parent as JsonParts;
   if (op === 'test')

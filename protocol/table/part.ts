@@ -12,6 +12,7 @@ import { TableFault, tableFailure } from './failure.ts';
 import { type TableWork, writeUnlessEmpty } from './host.ts';
 import { byteFuel } from './limits.ts';
 import { encodeLines } from './lines.ts';
+import { tooLarge } from './messages.ts';
 import { lineCountMax, tooManyLines } from './row.ts';
 
 /**
@@ -85,11 +86,6 @@ function checkFuel({ fuel, length, allowed }: PartTally): void {
 export function checkSize({ sent, refused, length, made }: StepTally): void {
   if (Math.max(sent.length, refused.length) > lineCountMax) throw tooManyLines();
   if (length > roundBytesMax)
-    throw new TableFault(
-      tableFailure('TABLE_TOO_LARGE', `a round sends and refuses at most ${roundBytesMax} bytes`),
-    );
-  if (made > partLengthMax)
-    throw new TableFault(
-      tableFailure('TABLE_TOO_LARGE', 'a round makes too many rows in one place'),
-    );
+    throw tooLarge(`a round sends and refuses at most ${roundBytesMax} bytes`);
+  if (made > partLengthMax) throw tooLarge('a round makes too many rows in one place');
 }

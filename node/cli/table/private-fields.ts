@@ -1,7 +1,7 @@
 /** How `table apply` hides fields and `table get` shows them, and the files of group keys and openings. */
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { parseJson } from '../../../protocol/json.ts';
+import { isRecord, parseJson } from '../../../protocol/json.ts';
 import { canonicalText } from '../../../protocol/table/row.ts';
 import { readBounded, writeSecretOnce } from '../../base/files.ts';
 import { savedText } from '../../base/saved-text.ts';
@@ -20,7 +20,6 @@ import {
   checkOpening,
   type FieldOpening,
   type FieldPlace,
-  isJsonObject,
   isPrivateField,
   type PrivateField,
 } from '../../verifier/tables/opening.ts';
@@ -195,7 +194,7 @@ export async function hiddenMessages(
     let sent = message;
     for (const { member, field, row } of isDeletion ? [] : fields) {
       // If the name is misspelled, the line may have the value in another field.
-      if (!isJsonObject(message) || !Object.hasOwn(message, member))
+      if (!isRecord(message) || !Object.hasOwn(message, member))
         throw new TableError(
           'PRIVATE_FIELD_INVALID',
           `line ${line} has no field ${quoted(member)} to hide, so nothing was sent`,
@@ -245,7 +244,7 @@ export async function rowShower(
   const groupKeys = await Promise.all(values.groupKey.map(readGroupKey));
   return async (address, { key, value }) => {
     if (groupKeys.length === 0) return { shown: value, json: {} };
-    const fields = new Map(isJsonObject(value) ? Object.entries(value) : []);
+    const fields = new Map(isRecord(value) ? Object.entries(value) : []);
     const open = (field: string): Promise<FieldOpening> =>
       openField(groupKeys, { table: hex(address), key, field }, fields.get(field));
     const opened: [string, unknown][] = [];

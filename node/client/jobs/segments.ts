@@ -1,6 +1,6 @@
 /** Divides the items of a data set into segments, and finds the earlier segments that can be reused. */
 
-import { groupBy } from '../../../protocol/group-by.ts';
+import { countsOf, groupBy } from '../../../protocol/group-by.ts';
 import { segmentCountMax } from '../../../protocol/receipt/job/bundle.ts';
 
 /** Target number of segments. One change invalidates about one segment's share of the items. */
@@ -51,10 +51,4 @@ export function planSegments<Item extends { readonly cid: string; readonly isLas
   };
   const plan = planWith(segmentCountMax);
   return plan.kept.length + plan.fresh.length <= segmentCountMax ? plan : planWith(mergedCount);
-}
-
-function countsOf(cids: readonly string[]): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const cid of cids) counts.set(cid, (counts.get(cid) ?? 0) + 1);
-  return counts;
 }

@@ -1,5 +1,6 @@
 /** Compares and merges sequences of lines, in bounded time. */
 import { diff3Merge, diffIndices } from 'node-diff3';
+import { countsOf } from '../../../protocol/group-by.ts';
 
 type Lines = readonly string[];
 
@@ -96,12 +97,6 @@ function commonEnds(sides: readonly Lines[]): [head: number, tail: number] {
 
 const isEqual = (a: Lines, b: Lines): boolean =>
   a.length === b.length && a.every((line, at) => line === b[at]);
-
-function countsOf(lines: Lines): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const line of lines) counts.set(line, (counts.get(line) ?? 0) + 1);
-  return counts;
-}
 
 function pairCount(was: Lines, now: Lines): number {
   const counts = countsOf(was);

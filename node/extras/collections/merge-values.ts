@@ -1,5 +1,6 @@
 /** Three-way merge of JSON values: objects by field, lists by element, strings by line. */
 import { exactJson } from '../../../protocol/collections/json.ts';
+import { isRecord } from '../../../protocol/json.ts';
 import { differences, mergeLines } from './merge-lines.ts';
 
 /**
@@ -22,8 +23,6 @@ export const documentDepthMax = 512;
 /** Fields that identify an object within a list. */
 const idFields = ['id', '_id', 'uuid'];
 
-const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
 const textOf = (value: unknown): string =>
   value === undefined ? '' : exactJson(value, documentDepthMax, true);
 

@@ -15,6 +15,7 @@ import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import { placeOf } from '../../../protocol/table/row.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView, type TableView } from '../../api-schema/table-views.ts';
+import { firstIndex } from '../../base/sorted-set.ts';
 import type { TableRoot } from '../tables/keeping.ts';
 import type { WantedTrie } from '../tables/node-tables.ts';
 import { type Eviction, retiredMs } from '../tables/shelf/shelf.ts';
@@ -63,13 +64,10 @@ export function rootOfVersion(
 ): Uint8Array | null {
   if (version === head.version) return head.root;
   const recordAt = (number: number): TransitionRecord => store.transition(table, number).existing();
-  let low = oldestRecord(head);
-  let high = head.transitions;
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    if (recordAt(middle).version < version) low = middle + 1;
-    else high = middle;
-  }
+  const oldest = oldestRecord(head);
+  const low =
+    oldest +
+    firstIndex(head.transitions - oldest, (at) => recordAt(oldest + at).version >= version);
   const first = low < head.transitions ? recordAt(low) : null;
   return first?.version === version ? first.root : null;
 }

@@ -30,11 +30,12 @@
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { concatBytes, hex, sameBytes } from '../../../protocol/bytes.ts';
+import { concatBytes, hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
-import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
+import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { withTimeout } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { makeFolder, writeWhole } from '../../base/files.ts';
@@ -329,7 +330,7 @@ async function seatHolder(
   }
   const seed = await readKey(paths, paths.seatKey);
   const keys = nativeKeys(seed);
-  const seat = seatIndex(genesis, keys.publicKey);
+  const seat = seatIndex(genesis.seats, keys);
   // If seats can change, only a stored chain can show a seat that is not in the genesis.
   if (seat === null && (!hasEpochs({ genesis }) || (role === 'validator' && !adopted))) {
     lacksSeat({ role, log }, keys, network);
@@ -355,11 +356,6 @@ function lacksSeat(
   const facts = { publicKey: hex(publicKey), network: hex(network) };
   if (role === 'validator') throw new OperatorError({ code: 'KEY_NOT_SEATED', ...facts });
   log.warn(facts, 'following as an observer: the key holds no seat in this network');
-}
-
-function seatIndex({ seats }: Genesis, publicKey: Uint8Array): number | null {
-  const index = seats.findIndex((seat) => sameBytes(seat.publicKey, publicKey));
-  return index < 0 ? null : index;
 }
 
 /** Removes the scratch folders of earlier processes. */

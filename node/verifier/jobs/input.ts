@@ -2,6 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
+import { countsOf } from '../../../protocol/group-by.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { claimedJob, readBundle } from '../../../protocol/receipt/job/bundle.ts';
@@ -52,8 +53,7 @@ export function claimedWork(
 
 /** The index of the first of `some` that `all` lacks, counting duplicates; -1 if there is none. */
 function firstUnlisted(all: readonly Uint8Array[], some: readonly Uint8Array[]): number {
-  const counts = new Map<string, number>();
-  for (const name of all.map(hex)) counts.set(name, (counts.get(name) ?? 0) + 1);
+  const counts = countsOf(all.map(hex));
   return some.map(hex).findIndex((name) => {
     const left = counts.get(name) ?? 0;
     counts.set(name, left - 1);

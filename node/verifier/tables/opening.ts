@@ -4,6 +4,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { isRecord } from '../../../protocol/json.ts';
 import { isKey, keyText, rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { checkedValue } from './batch.ts';
 import { quoted, TableError } from './error.ts';
@@ -31,12 +32,9 @@ export const fieldSaltBytes = 16;
 const isHex = (text: unknown, bytes: number): text is string =>
   typeof text === 'string' && text.length === 2 * bytes && /^[0-9a-f]*$/.test(text);
 
-export const isJsonObject = (data: unknown): data is Readonly<Record<string, unknown>> =>
-  typeof data === 'object' && data !== null && !Array.isArray(data);
-
 /** Whether a value has the form of a private field. */
 export function isPrivateField(data: unknown): data is PrivateField {
-  if (!isJsonObject(data)) return false;
+  if (!isRecord(data)) return false;
   const { hash, box = '', ...others } = data;
   return isHex(hash, 32) && typeof box === 'string' && Object.keys(others).length === 0;
 }
@@ -87,7 +85,7 @@ export function openingHash(opening: FieldOpening): string {
 
 /** Validates parsed JSON as an opening. @throws TableError PRIVATE_FIELD_INVALID */
 export function parseOpening(data: unknown): FieldOpening {
-  if (!isJsonObject(data) || Object.keys(data).sort().join() !== 'field,key,salt,table,value')
+  if (!isRecord(data) || Object.keys(data).sort().join() !== 'field,key,salt,table,value')
     throw new TableError(
       'PRIVATE_FIELD_INVALID',
       'an opening is a JSON object with exactly the fields table, key, field, salt and value',

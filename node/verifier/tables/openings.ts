@@ -1,6 +1,6 @@
 /** Checks the reader's openings against the private fields of a proved row. */
 import { hex } from '../../../protocol/bytes.ts';
-import { parseJson } from '../../../protocol/json.ts';
+import { isRecord, parseJson } from '../../../protocol/json.ts';
 import type { ProvedStatement } from '../../../protocol/receipt/table/statement-audit.ts';
 import { type CheckOutcome, fails, holds } from '../../../protocol/receipt/verdict.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../../protocol/table/row.ts';
@@ -10,13 +10,7 @@ import { VerifyError } from '../error.ts';
 import type { Fact } from '../evidence.ts';
 import type { FileContent } from '../request.ts';
 import { TableError } from './error.ts';
-import {
-  checkOpening,
-  type FieldOpening,
-  isJsonObject,
-  isPrivateField,
-  parseOpening,
-} from './opening.ts';
+import { checkOpening, type FieldOpening, isPrivateField, parseOpening } from './opening.ts';
 
 /** A private field that an opening has disclosed. `value` is the canonical JSON that was hashed. */
 export type OpenedField = { readonly field: string; readonly value: string };
@@ -58,7 +52,7 @@ export function checkRowOpening(
   const { field } = opening;
   const place = { table: hex(proved.table), key: proved.key, field };
   const row = parseJson(proved.value ?? 'null');
-  const stored = isJsonObject(row) && Object.hasOwn(row, field) ? row[field] : undefined;
+  const stored = isRecord(row) && Object.hasOwn(row, field) ? row[field] : undefined;
   if (checkOpening(place, stored, opening))
     return holds(`the opening matches the hash in the field ${exact(field)}`, {
       field,

@@ -3,6 +3,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
+import { isRecord } from '../../../protocol/json.ts';
 import { chainView } from '../../audit/chain.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
@@ -19,7 +20,7 @@ import {
   Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { columnsOf, isRecord } from '../values.ts';
+import { columnsOf } from '../values.ts';
 import { History } from './history.tsx';
 import { TableLink, useTable } from './table-link.tsx';
 

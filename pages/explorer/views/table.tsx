@@ -4,6 +4,7 @@ import { batchText, howMany, stageText } from '../../../node/client/tables/text.
 import { controlText } from '../../../node/verifier/tables/control-text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
+import { isRecord } from '../../../protocol/json.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
@@ -25,7 +26,7 @@ import {
   Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { columnsOf, isRecord } from '../values.ts';
+import { columnsOf } from '../values.ts';
 import { ActionFacts, transactionsOf } from './blocks.tsx';
 import { useTable } from './table-link.tsx';
 import { VersionList } from './version.tsx';

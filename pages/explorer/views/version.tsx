@@ -5,7 +5,7 @@ import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
 import { batchText, endText, howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
-import { parseJson } from '../../../protocol/json.ts';
+import { isRecord, parseJson } from '../../../protocol/json.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad, useRepeat } from '../load.tsx';
@@ -26,7 +26,7 @@ import {
   Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { claimedRequest, isRecord, shownOutcome } from '../values.ts';
+import { claimedRequest, shownOutcome } from '../values.ts';
 import { RunningSplit, VersionSplit } from './split.tsx';
 import { TableLink, useTable } from './table-link.tsx';
 

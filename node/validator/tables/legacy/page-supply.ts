@@ -7,6 +7,7 @@ import type { TablePage } from '../../../../protocol/table/encoding/page.ts';
 import { bucketOf } from '../../../../protocol/table/holders.ts';
 import { emptyTableList, pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { runInSlices } from '../../../base/async.ts';
+import { firstIndex } from '../../../base/sorted-set.ts';
 import { leaseName } from '../shelf/leases.ts';
 import type { PageBases } from '../shelf/requests.ts';
 import {
@@ -78,12 +79,7 @@ export function pageSupply(parts: TableSupplyParts): PageSupply {
 
 /** The id of the page with a prefix, of the page that was split into it, or of one that it joins. */
 function baseOf(pages: readonly TablePage[], prefix: string): Uint8Array | null {
-  let low = 0;
-  for (let high = pages.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    if (pages[middle]!.prefix <= prefix) low = middle + 1;
-    else high = middle;
-  }
+  const low = firstIndex(pages.length, (index) => pages[index]!.prefix > prefix);
   if (low > 0 && prefix.startsWith(pages[low - 1]!.prefix)) return pages[low - 1]!.cid;
   return pages[low]?.prefix.startsWith(prefix) ? pages[low]!.cid : null;
 }
