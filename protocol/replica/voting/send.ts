@@ -79,7 +79,7 @@ function send(
     to === null ? { kind: 'publish', topic, bytes } : { kind: 'send', topic, to, bytes },
   );
   own.at.send = state.now + own.pauseMs;
-  own.pauseMs = Math.min(2 * own.pauseMs, pauseMax.ms, Math.ceil(own.lifeMs / pauseMax.lifeParts));
+  own.pauseMs = Math.min(2 * own.pauseMs, pauseMax.ms, Math.floor(own.lifeMs / pauseMax.lifeParts));
 }
 
 /** The first pause before a certificate is passed on, which is as long as a sender gets for each place. */

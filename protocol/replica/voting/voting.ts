@@ -36,6 +36,8 @@ import type { Voting } from './state.ts';
 /** A message is kept for a block that is at most this far above the final one. */
 export const earlyHeightMax = 64;
 const stragglerMs = 10_000;
+/** Half of the lanes that a host runs at once, so that lanes which have ended cannot keep others waiting. */
+export const stragglerCountMax = 4;
 const finalityCount = 5;
 
 const keyOf = ({ drawId, job, lane }: LaneMessage): string => dutyKey(drawId, job, lane);
@@ -252,7 +254,8 @@ export function pruneVotings(state: ReplicaState): void {
     const { own } = voting;
     if (own === null || own.execution === 'unstarted') continue;
     const table = hex(voting.table);
-    if (own.execution === 'running' && !votings.stragglers.has(table)) {
+    const hasRoom = !votings.stragglers.has(table) && votings.stragglers.size < stragglerCountMax;
+    if (own.execution === 'running' && hasRoom) {
       mark('VT6');
       votings.stragglers.set(table, {
         duty: own.duty,
