@@ -5,16 +5,18 @@
  * leader of a quiet network proposes at once.
  */
 
+import type { Transaction } from '../account/transaction.ts';
 import { mark, present } from '../assert.ts';
 import { unhex } from '../bytes.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { tableStore } from '../ledger/tables/store.ts';
 import { awaitsDraw, isOrderable, openJobs } from './block-content.ts';
+import { completesStoring } from './confirmations.ts';
 import type { LaneMove } from './lane-handler.ts';
 import { laneHandlerOf } from './lane-kinds.ts';
 import type { ReplicaState } from './state.ts';
-import { eligible, hasOffer } from './transaction-pool.ts';
+import { eligible } from './transaction-pool.ts';
 import { endsTask } from './voting/offer.ts';
 
 /** A busy leader waits for this multiple of the processor time of a block, and for at least a minimum. */
@@ -91,7 +93,18 @@ const inspected = new WeakMap<
 export function makesProgress(state: ReplicaState, chain: ChainState): boolean {
   const { pool } = state;
   for (const { signed } of pool.jobs.values()) if (isOrderable(chain, signed.job)) return true;
-  return hasOffer(pool.transactions, chain) || advancesLanes(state, chain);
+  return hasUrgentTransaction(state, chain) || advancesLanes(state, chain);
+}
+
+/** Holders confirm a version one by one, and would otherwise cause a block for every few of them. */
+function hasUrgentTransaction({ pool, rules }: ReplicaState, chain: ChainState): boolean {
+  const confirmations: Transaction[] = [];
+  for (const { signed, reservation } of eligible(pool.transactions, chain)) {
+    const canWait = rules.ledger.features.certificateLanes && reservation?.kind === 'stored';
+    if (!canWait) return true;
+    confirmations.push(signed.transaction);
+  }
+  return confirmations.length > 0 && completesStoring(chain, confirmations, rules.ledger);
 }
 
 /** Whether our certificates or the statements in the pool alone would let a block make progress. */

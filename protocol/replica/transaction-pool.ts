@@ -380,10 +380,6 @@ export function* eligible(
     if (place.trial.code === null && !isOver(cursor, header.timeMs, place.signed)) yield place;
 }
 
-export function hasOffer(pool: TransactionPool, chain: ChainState): boolean {
-  return !eligible(pool, chain).next().done;
-}
-
 type Ranked = { readonly place: Place; readonly rank: bigint };
 
 function highestFirst(a: Ranked, b: Ranked): number {

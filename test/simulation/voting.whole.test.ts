@@ -14,11 +14,12 @@ import {
 } from '../../protocol/job/statement.ts';
 import { assembleAbstention, assembleClaim } from '../../protocol/lane/certified/assemble.ts';
 import { answerFor, laneVote } from '../../protocol/lane/certified/certificate.ts';
+import { transactionsIn } from '../../protocol/ledger/block.ts';
 import { quickParameters } from '../../protocol/ledger/genesis.ts';
 import { ledgerValueBytesMax } from '../../protocol/params.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import type { Voting } from '../../protocol/replica/voting/state.ts';
-import { followAll } from '../../protocol/replica/voting/voting.ts';
+import { followAll, stragglerCountMax } from '../../protocol/replica/voting/voting.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { signedStatement } from './adversaries.ts';
 import { sizes } from './checker.ts';
@@ -87,6 +88,25 @@ describe('a lone write', () => {
     expect(lone.map(({ executions }) => executions)).toEqual(lone.map(() => perLane));
   });
 });
+
+test.each([
+  { version: 7, isOneBlock: true },
+  { version: 6, isOneBlock: false },
+])(
+  'under rules $version, confirmations that arrive one by one share a block: $isOneBlock',
+  ({ version, isOneBlock }) => {
+    const writes = start({ seats: 10, version });
+    writes.holderGapMs = 5 * hopMs;
+    writes.bulk(wideBatchSizes[0]);
+    expect(writes.finish()).toEqual(['done']);
+    const confirming = writes
+      .effects('log-proposal')
+      .filter(({ block }) =>
+        transactionsIn(block.items).some(({ transaction }) => transaction.price === 0n),
+      );
+    expect(confirming.length === 1).toBe(isOneBlock);
+  },
+);
 
 describe('starting', () => {
   test('a seat that was passed over twice is replaced at once, until it votes again', () => {
@@ -174,6 +194,22 @@ describe('starting', () => {
       expect(ms - first.ms).toBeGreaterThan(2 * hopMs);
       expect(canceledMs(duty.key) - ms).toBeLessThan(commitWindowMs);
     }
+  });
+
+  test('an execution ends with its lane if those of four other tables have outlived theirs', () => {
+    const writes = start();
+    const { stragglers } = writes.world.nodes[3]!.state!.votings;
+    for (let table = 0; table < stragglerCountMax; table++)
+      stragglers.set(hex(Uint8Array.of(table)), {
+        duty: { key: 'other' },
+        untilMs: Infinity,
+      } as never);
+    writes.workMs = ({ seat }) => (seat === 3 ? stalledMs : workMs);
+    writes.lone(8);
+    const atLastSeat = (kind: 'execute' | 'forget') =>
+      writes.effects(kind).filter(({ seat }) => seat === 3).length;
+    expect(atLastSeat('execute')).toBeGreaterThan(0);
+    expect(atLastSeat('forget')).toBe(atLastSeat('execute'));
   });
 
   test('a seat that is stuck in one lane of a round stands in for another as soon as the first is final', () => {

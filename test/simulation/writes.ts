@@ -49,6 +49,8 @@ export class Writes {
   workMs: (duty: Duty) => number = () => workMs;
   outcome: (duty: Duty) => LaneOutcome = (duty) => this.runTask(duty, null);
   isLost: (message: LaneMessage, listener: number) => boolean = () => false;
+  /** Each holder stores a new version this much later than the one before it. */
+  holderGapMs = 0;
   /** The tasks that have ended at the first node, which takes all writes. */
   readonly ended: EndedJob[] = [];
   /** The milliseconds that each ended order took, by tag. */
@@ -144,9 +146,11 @@ export class Writes {
 
   /** Runs in small steps until a condition holds. */
   until(holds: () => boolean): void {
-    for (const endMs = this.world.now + limitMs; !holds(); this.pass(10)) {
-      assert(this.world.now < endMs, 'what a test waits for happens');
-      for (const actor of this.#holders) actor.next();
+    for (const startMs = this.world.now; !holds(); this.pass(10)) {
+      const passedMs = this.world.now - startMs;
+      assert(passedMs < limitMs, 'what a test waits for happens');
+      for (const [at, actor] of this.#holders.entries())
+        if (passedMs >= at * this.holderGapMs) actor.next();
     }
   }
 

@@ -10,8 +10,8 @@ import { emptyUpdate, type Message, plainMessage } from '../../../protocol/machi
 import type { Effect } from '../../../protocol/replica/effect.ts';
 import {
   draftedWorkMax,
+  eligible,
   emptyTransactions,
-  hasOffer,
   insertTransaction,
   offeredTransactions,
   pruneTransactions,
@@ -127,10 +127,10 @@ describe('transactions that are expensive to apply', () => {
     pruneTransactions(pool, tip, rules);
     expect([...pool.waiting.values()]).toEqual(others);
     for (let left = others.length; left > 0; left -= each) {
-      expect([pool.waiting.size, hasOffer(pool, tip)]).toEqual([left, true]);
+      expect([pool.waiting.size, [...eligible(pool, tip)].length > 0]).toEqual([left, true]);
       pruneTransactions(pool, tip, rules);
     }
-    expect([pool.trials.size, hasOffer(pool, tip)]).toEqual([0, false]);
+    expect([pool.trials.size, [...eligible(pool, tip)]]).toEqual([0, []]);
   });
 
   test('are tried only once per chain state', () => {
