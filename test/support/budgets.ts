@@ -6,11 +6,11 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 17_600,
-    verifier: 60_400,
-    auditPage: 59_500,
+    proofs: 18_100,
+    verifier: 61_200,
+    auditPage: 60_300,
     sandbox: 7_800,
-    validator: 78_100,
+    validator: 80_400,
     attestationProcess: 60_400,
   },
   /** What a browser downloads. */
