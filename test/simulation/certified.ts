@@ -109,7 +109,8 @@ function planOf(one: CertifiedCase): Plan {
     key: keys(at).publicKey,
     tokens: 10n ** 9n,
   }));
-  const [cut, fromMs] = [1 + below(seats - 1), below(2_000)];
+  const cut = 1 + below(seats - 1);
+  const fromMs = below(2_000);
   const groups = [nodes.slice(0, cut), nodes.slice(cut)];
   const partition = { groups, fromMs, untilMs: fromMs + 1_000 + below(12_000) };
   const chaos = { untilMs: 15_000, crashPerEffects: 6, triggerPercent: 8 };
@@ -131,7 +132,9 @@ function* wideWriter(scene: Scene, account: number): Actor {
   const { laws, host, tables } = scene;
   while (!tables[0] || !tableStore(new StateCursor(laws.top.map)).head(tables[0]).get()) yield;
   for (const messages of wideBatchSizes) {
-    const [table, tag, lines] = [tables[0], scene.serial(), deposits(messages)];
+    const table = tables[0];
+    const tag = scene.serial();
+    const lines = deposits(messages);
     laws.expectBatch(table, tag, { lines, each: null, rounds: 1 });
     const change = { kind: 'apply', table, tag, batch: host.batch(lines), ...bulkTerms } as const;
     yield* send(scene, account, [{ kind: 'table', change }]);

@@ -36,15 +36,15 @@ test.each([true, false])(
   (reportsConnections) => {
     const writes = new Writes({ weather, reportsConnections });
     const { world } = writes;
-    const usualMs = median(writes.lone(5).map(({ ms }) => ms));
+    const healthyMs = median(writes.lone(5).map(({ ms }) => ms));
     world.bury(world.nodes[3]!);
     const tookMs = steady(writes);
     if (reportsConnections) {
       expect(Math.max(...tookMs)).toBeLessThan(viewTimeoutMs / 4);
-      expect(median(tookMs)).toBeLessThanOrEqual(1.25 * usualMs);
+      expect(median(tookMs)).toBeLessThanOrEqual(1.25 * healthyMs);
     } else {
       expect(Math.max(...tookMs)).toBeGreaterThan(viewTimeoutMs);
-      expect(median(tookMs)).toBeGreaterThan(3 * usualMs);
+      expect(median(tookMs)).toBeGreaterThan(3 * healthyMs);
     }
     world.raise(world.nodes[3]!);
     writes.pass(weather.delayMinMs);

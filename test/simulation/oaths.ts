@@ -81,7 +81,7 @@ export function oaths(
         mustBeLogged(seat, `vote/${voteName({ ...said, seat: index })}/${hex(said.block)}`);
     }
     // A seat publishes only its own statements and proposals.
-    // Those of certificate lanes are no evidence, so they are not logged.
+    // Those of certificate lanes are not evidence, so they are not logged.
     if (
       message?.topic === 'statements' &&
       !['vote', 'certify'].includes(message.signed.statement.kind)
