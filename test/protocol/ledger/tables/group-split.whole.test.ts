@@ -269,7 +269,7 @@ test('a group that began under rules 5 is split after the switch', () => {
   for (let block = 0; block < 3; block++) world.step();
   for (let block = 0; block < 20 && !isClosed(world.tip); block++) world.step();
   expect(world.block([switchItem(world, { version: 6 })])).toEqual([]);
-  expect(world.orders(world.table).group().get()!.terms).not.toHaveProperty('format');
+  expect(world.orders(world.table).group().get()!.terms.allows).toBe('small');
   world.roles.clear();
   expect([apply(), sent.map(endOfOrder)]).toEqual([[], [failed, 'done']]);
 });
