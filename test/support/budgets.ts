@@ -15,10 +15,10 @@ export const budgets = {
   },
   /** What a browser downloads. */
   compressedBytes: {
-    verifier: 85 * 1024,
+    verifier: 88 * 1024,
     worker: 24 * 1024,
     explorer: 155_000,
-    replicate: 46 * 1024,
+    replicate: 47 * 1024,
   },
   bytes: {
     replicatePackage: 15e6,

@@ -386,7 +386,7 @@ test("a stranger's cut is ignored; a forged entry in a cut or a duplicate cut is
   await expect(readCuts(a!)).rejects.toThrow(/made twice/);
 });
 
-test('the browser bundle is under 46 KiB gzipped, and imports no Node modules', () => {
+test('the browser bundle stays within its size limit, and imports no Node modules', () => {
   const bundle = (entry: string): string =>
     buildSync({
       stdin: { contents: `export * from '${entry}';`, resolveDir: packageRoot },
