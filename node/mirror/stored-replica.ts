@@ -26,7 +26,7 @@ import { wrongAnswer } from '../client/tables/read/read.ts';
 import type { VersionName } from '../client/tables/read/version.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../program/local-table.ts';
 import { VersionDraft } from '../validator/tables/trie/draft.ts';
-import { type Chunks, placeOfStub } from '../validator/tables/trie/store/chunks.ts';
+import { type Chunks, placeOfStub } from '../sandbox/trie/chunks.ts';
 import {
   bucketsIn,
   bucketsQuery,

@@ -18,7 +18,7 @@ import type { TrieView } from '../../protocol/table/trie/view.ts';
 import { runInSlices } from '../base/async.ts';
 import type { LineChunks } from '../client/feed/format-replica.ts';
 import { relocateVersion, VersionDraft } from '../validator/tables/trie/draft.ts';
-import { LostChunk } from '../validator/tables/trie/store/chunks.ts';
+import { LostChunk } from '../sandbox/trie/chunks.ts';
 import { openTrieStore, type TrieStore } from '../validator/tables/trie/store/trie-store.ts';
 import type { StoredTrie, TrieVersions } from '../validator/tables/trie/store/versions.ts';
 import { TableError } from '../verifier/tables/error.ts';

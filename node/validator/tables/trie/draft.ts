@@ -8,7 +8,7 @@ import { changesIn } from '../../../../protocol/table/trie/patch.ts';
 import { allPaths, bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
 import { grains, selectPaced, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { runInSlices } from '../../../base/async.ts';
-import { unlessLost, unlessLostPaced } from './store/chunks.ts';
+import { unlessLost, unlessLostPaced } from '../../../sandbox/trie/chunks.ts';
 import type { LaneUpdate } from './store/lane-updates.ts';
 import type { Buckets, StoredTrie, TrieVersions } from './store/versions.ts';
 

@@ -30,7 +30,7 @@ import { runInSlices } from '../../../base/async.ts';
 import { headIn, type ShareParts, stateOf, type TableRoot } from '../keeping.ts';
 import type { TrieKeeper } from './keeper.ts';
 import type { TrieReader } from './reader.ts';
-import { placeOfStub, unlessLost } from './store/chunks.ts';
+import { placeOfStub, unlessLost } from '../../../sandbox/trie/chunks.ts';
 import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
 export type OfferedWitness = TableRoot & { readonly witness: Uint8Array };

@@ -24,7 +24,7 @@ import { scheduleTables } from '../schedule.ts';
 import type { TrieKeeper } from './keeper.ts';
 import { holdersOfIndex } from './reader.ts';
 import { encodeClaimRequest, readClaim } from './requests.ts';
-import { LostChunk } from './store/chunks.ts';
+import { LostChunk } from '../../../sandbox/trie/chunks.ts';
 import type { TrieStore } from './store/trie-store.ts';
 import { bucketsQuery } from './store/versions.ts';
 

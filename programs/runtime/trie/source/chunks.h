@@ -1,4 +1,4 @@
-/* Reads, caches and writes chunks. node/validator/tables/trie/store/chunks.ts defines their format and sizes. */
+/* Reads, caches and writes chunks. node/sandbox/trie/chunks.ts defines their format and sizes. */
 enum { crcBytes = 4, headerBytes = 6, chunkBits = 3, leafBits = 2, rowBytes = 512 };
 /* No chunk of valid rows is this long. */
 enum { chunkBytesMax = 256 * KiB };

@@ -1,6 +1,6 @@
 /* The trie kernel: finds, changes and relocates rows directly in a validator's chunks.
  *
- * node/validator/tables/trie/store/kernel.ts is its host. The host calls `begin`, fills `input` and `topStub`,
+ * node/sandbox/trie/kernel.ts is its host. The host calls `begin`, fills `input` and `topStub`,
  * calls one operation, and appends `output` to the table's files. All memory is static, and only the cache
  * outlives a call.
  *

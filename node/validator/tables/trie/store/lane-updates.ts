@@ -3,7 +3,7 @@ import { sha256Text } from '../../../../../protocol/crypto/hash.ts';
 import { recent } from '../../../../../protocol/lru.ts';
 import { blobBlockBytes } from '../../../../../protocol/params.ts';
 import type { TrieNode } from '../../../../../protocol/table/trie/node.ts';
-import { placeOfStub } from './chunks.ts';
+import { placeOfStub } from '../../../../sandbox/trie/chunks.ts';
 
 /** A bucket after some changes, of which the first has the path `from`. */
 export type LaneUpdate = { readonly top: TrieNode | null; readonly from: string };

@@ -15,6 +15,7 @@ import { cidBytes } from '../../../../../protocol/params.ts';
 import { checkFlushes, trackFlush } from '../../../../base/flushes.ts';
 import { flushFolder } from '../../../../base/folders.ts';
 import { nullIfLost, systemCode } from '../../../../base/system-error.ts';
+import type { ChunkFiles, Extent } from '../../../../sandbox/trie/chunks.ts';
 import { disposableFailure } from '../../../storage/error.ts';
 
 /** Appended bytes are collected up to this size. */
@@ -23,7 +24,6 @@ const openFileCountMax = 256;
 /** A root, the offset and length of its version, and a checksum. */
 const entryBytes = cidBytes + 6 + 4 + 4;
 
-export type Extent = { readonly offset: number; readonly length: number };
 export type RootEntry = Extent & { readonly root: Uint8Array };
 type Segment = { readonly start: number; end: number };
 
@@ -51,7 +51,7 @@ export class OpenFiles {
   }
 }
 
-export class Segments {
+export class Segments implements ChunkFiles {
   /** In ascending order. The last one grows if it is `#growing`. */
   readonly #all: (Segment & { readonly path: string })[] = [];
   readonly #folder: string;

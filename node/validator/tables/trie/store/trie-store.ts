@@ -2,7 +2,7 @@
  * Stores the tables of format 2, each in a folder of its own.
  *
  * - `segments.ts` has a table's append-only files.
- * - `chunks.ts` writes a trie into them, and `kernel.ts` finds and changes rows there.
+ * - node/sandbox/trie/ writes a trie into them as chunks, and finds and changes rows there.
  * - `lane-updates.ts` remembers what lanes have written before their version is final.
  * - `versions.ts` finds a version by its root, and knows which segments are still needed.
  *

@@ -20,10 +20,10 @@ import {
   TrieView,
 } from '../../../../../protocol/table/trie/view.ts';
 import { turns } from '../../../../base/async.ts';
-import { Chunks, placeOfStub, unlessLost } from './chunks.ts';
-import { TrieKernel } from './kernel.ts';
+import { Chunks, type Extent, placeOfStub, unlessLost } from '../../../../sandbox/trie/chunks.ts';
+import { TrieKernel } from '../../../../sandbox/trie/kernel.ts';
 import { LaneUpdates } from './lane-updates.ts';
-import type { Extent, RootEntry, Segments } from './segments.ts';
+import type { RootEntry, Segments } from './segments.ts';
 
 /** The state has the roots of half as many versions. */
 const indexedCountMax = 16_384;

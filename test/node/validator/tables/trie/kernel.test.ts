@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { hasClang } from '../../../../../node/authoring/languages/c.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
-import { placeOfStub } from '../../../../../node/validator/tables/trie/store/chunks.ts';
+import { placeOfStub } from '../../../../../node/sandbox/trie/chunks.ts';
 import { OpenFiles, Segments } from '../../../../../node/validator/tables/trie/store/segments.ts';
 import {
   bucketsOf,

@@ -9,18 +9,18 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
-import { assert } from '../../../../../protocol/assert.ts';
-import { lineFeed, utf8 } from '../../../../../protocol/bytes.ts';
-import { domainPrefix } from '../../../../../protocol/crypto/hash.ts';
-import { type Paced, pause } from '../../../../../protocol/pace.ts';
-import { bucketCount } from '../../../../../protocol/table/holders.ts';
-import { InvalidRow, textAt } from '../../../../../protocol/table/row.ts';
-import { TrieNode } from '../../../../../protocol/table/trie/node.ts';
-import { pathBytesMax, triePathOf } from '../../../../../protocol/table/trie/path.ts';
-import type { FoundTrieRow } from '../../../../../protocol/table/trie/view.ts';
-import { engine, type Global, type Memory } from '../../../../sandbox/executor/engine.ts';
-import { type Chunks, readStub, writeStub } from './chunks.ts';
-import type { Segments } from './segments.ts';
+import { fileURLToPath } from 'node:url';
+import { assert } from '../../../protocol/assert.ts';
+import { lineFeed, utf8 } from '../../../protocol/bytes.ts';
+import { domainPrefix } from '../../../protocol/crypto/hash.ts';
+import { type Paced, pause } from '../../../protocol/pace.ts';
+import { bucketCount } from '../../../protocol/table/holders.ts';
+import { InvalidRow, textAt } from '../../../protocol/table/row.ts';
+import { TrieNode } from '../../../protocol/table/trie/node.ts';
+import { pathBytesMax, triePathOf } from '../../../protocol/table/trie/path.ts';
+import type { FoundTrieRow } from '../../../protocol/table/trie/view.ts';
+import { engine, type Global, type Memory } from '../executor/engine.ts';
+import { type ChunkFiles, type Chunks, readStub, writeStub } from './chunks.ts';
 
 /** The lines that one call gets. Equal to `inputBytesMax` in bytes.h. */
 const inputBytesMax = 32_768;
@@ -48,7 +48,7 @@ type KernelInstance = {
 };
 
 /** `id` names the table's chunks in the kernel's cache. */
-type KernelTable = { readonly segments: Segments; readonly separator: string | null; id: number };
+type KernelTable = { readonly segments: ChunkFiles; readonly separator: string | null; id: number };
 
 class KernelDeclined extends Error {}
 
@@ -65,10 +65,12 @@ function writeShortText(memory: Buffer, at: number, bytes: Uint8Array): void {
   memory.set(bytes, memory.writeUInt8(bytes.length, at));
 }
 
-function loadKernel(): KernelInstance | null {
-  const code = readFileSync(
-    new URL('../../../../../programs/runtime/trie/kernel.wasm', import.meta.url),
-  );
+export const kernelPath = fileURLToPath(
+  new URL('../../../programs/runtime/trie/kernel.wasm', import.meta.url),
+);
+
+function loadKernel(path: string): KernelInstance | null {
+  const code = readFileSync(path);
   if (!engine.validate(code)) return null;
   const host = {
     decline,
@@ -103,15 +105,23 @@ function setInput({ wasm, memory }: KernelInstance, lines: Uint8Array, from: num
 export class TrieKernel {
   readonly #table: KernelTable;
   readonly #chunks: Chunks;
+  readonly #codePath: string;
 
-  constructor(segments: Segments, separator: string | null, chunks: Chunks) {
+  /** @param codePath - A sandbox that runs from a bundle must be told where the kernel is. */
+  constructor(
+    segments: ChunkFiles,
+    separator: string | null,
+    chunks: Chunks,
+    codePath: string = kernelPath,
+  ) {
+    this.#codePath = codePath;
     this.#table = { segments, separator, id: ++lastId };
     this.#chunks = chunks;
   }
 
   /** Runs one operation on a subtree, and appends the chunks that it has written. */
   #call<T>(stub: TrieNode | null, operation: (kernel: KernelInstance) => T): T | undefined {
-    if (instance === undefined) instance = loadKernel();
+    if (instance === undefined) instance = loadKernel(this.#codePath);
     const table = this.#table;
     if (instance === null || table.segments.isDropped) return undefined;
     const { wasm, memory } = instance;

@@ -8,10 +8,10 @@
  * programs/runtime/trie/source/chunks.h reads and writes the same format.
  */
 import { crc32 } from 'node:zlib';
-import { assert } from '../../../../../protocol/assert.ts';
-import { unlessThrown } from '../../../../../protocol/errors.ts';
-import { isDue, type Paced, pause, unpaced } from '../../../../../protocol/pace.ts';
-import { textAt } from '../../../../../protocol/table/row.ts';
+import { assert } from '../../../protocol/assert.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
+import { isDue, type Paced, pause, unpaced } from '../../../protocol/pace.ts';
+import { textAt } from '../../../protocol/table/row.ts';
 import {
   nodeWork,
   readCount,
@@ -21,10 +21,9 @@ import {
   trieOf,
   writeCount,
   writeSummary,
-} from '../../../../../protocol/table/trie/node.ts';
-import { triePathOf } from '../../../../../protocol/table/trie/path.ts';
-import { mergedPieces } from '../../../../../protocol/table/trie/witness.ts';
-import type { Extent, Segments } from './segments.ts';
+} from '../../../protocol/table/trie/node.ts';
+import { triePathOf } from '../../../protocol/table/trie/path.ts';
+import { mergedPieces } from '../../../protocol/table/trie/witness.ts';
 
 /** A chunk spans this many bits of a balanced trie, and at most twice as many levels of any other. */
 const chunkBits = 3;
@@ -34,6 +33,18 @@ const leafBits = 2;
 const rowBytes = 512;
 const headerBytes = 6;
 const placeBytes = 24;
+
+export type Extent = { readonly offset: number; readonly length: number };
+
+/** The files of one table, as one sequence of bytes that only grows. */
+export type ChunkFiles = {
+  readonly end: number;
+  readonly isDropped: boolean;
+  /** Returns false if the disk has lost the bytes. They are not verified. */
+  readonly read: (extent: Extent, into: Uint8Array, at?: number) => boolean;
+  /** Copies the bytes, and returns their offset. */
+  readonly append: (bytes: Uint8Array) => number;
+};
 
 /** `oldest` and `total` are the lowest offset and the size of this chunk and all chunks under it. */
 export type ChunkPlace = Extent & { readonly oldest: number; readonly total: number };
@@ -91,12 +102,12 @@ function levelOf({ rows, bytes }: TrieNode): number {
 let scratch = Buffer.allocUnsafeSlow(65_536);
 
 export class Chunks {
-  readonly #segments: Segments;
+  readonly #segments: ChunkFiles;
   readonly #separator: string | null;
   /** The number of chunks written so far. */
   writeCount = 0;
 
-  constructor(segments: Segments, separator: string | null) {
+  constructor(segments: ChunkFiles, separator: string | null) {
     this.#segments = segments;
     this.#separator = separator;
   }
