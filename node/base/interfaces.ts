@@ -343,6 +343,16 @@ export type HostRows = Omit<RowChannel, 'wait'> & {
   readonly load: (wanted: RowFetch) => Promise<boolean>;
 };
 
+/** Where a validator's files have all rows of one version of a table. */
+export type VersionFiles = {
+  /** Equal numbers mean the same files, in which an offset always has the same bytes. */
+  readonly filesId: number;
+  /** In ascending order of the offsets at which they begin. */
+  readonly segments: readonly { readonly start: number; readonly path: string }[];
+  /** The stubs of the buckets, one after another. */
+  readonly buckets: Uint8Array;
+};
+
 /** The transactions of one order. With `explains`, the outcome has a note for each message that has run. */
 export type TransactRun = {
   readonly programPath: string;

@@ -70,6 +70,21 @@ export function readStub(bytes: Uint8Array, from: number): TrieNode {
   return TrieNode.stub(summary, place.length === 0 ? null : place);
 }
 
+const stubLength = (stub: TrieNode): number => summaryLength(stub) + placeBytes;
+
+export function encodeStubs(stubs: readonly TrieNode[]): Uint8Array {
+  const bytes = new Uint8Array(stubs.reduce((sum, stub) => sum + stubLength(stub), 0));
+  stubs.reduce((at, stub) => writeStub(stub, bytes, at), 0);
+  return bytes;
+}
+
+export function decodeStubs(bytes: Uint8Array): TrieNode[] {
+  const stubs: TrieNode[] = [];
+  for (let at = 0; at < bytes.length; at += stubLength(stubs.at(-1)!))
+    stubs.push(readStub(bytes, at));
+  return stubs;
+}
+
 /** A chunk is damaged or missing, or was never stored here. */
 export class LostChunk extends Error {
   override readonly name = 'LostChunk';
@@ -114,7 +129,7 @@ export class Chunks {
 
   write({ stubs, text }: Chunk): ChunkPlace {
     assert(stubs.length > 0 || text !== '', 'no chunk is empty');
-    const stubBytes = stubs.reduce((sum, stub) => sum + summaryLength(stub) + placeBytes, 0);
+    const stubBytes = stubs.reduce((sum, stub) => sum + stubLength(stub), 0);
     const bytes = Buffer.allocUnsafe(headerBytes + stubBytes + Buffer.byteLength(text));
     let at = bytes.writeUInt16BE(stubs.length, 4);
     let lowest = Infinity;
@@ -144,7 +159,7 @@ export class Chunks {
     for (let count = scratch.readUInt16BE(4); count > 0; count--) {
       const stub = readStub(scratch, at);
       stubs.push(stub);
-      at += summaryLength(stub) + placeBytes;
+      at += stubLength(stub);
     }
     return { stubs, text: at === extent.length ? '' : scratch.toString('utf8', at, extent.length) };
   }

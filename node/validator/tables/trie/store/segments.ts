@@ -14,6 +14,7 @@ import { assert } from '../../../../../protocol/assert.ts';
 import { cidBytes } from '../../../../../protocol/params.ts';
 import { checkFlushes, trackFlush } from '../../../../base/flushes.ts';
 import { flushFolder } from '../../../../base/folders.ts';
+import type { VersionFiles } from '../../../../base/interfaces.ts';
 import { nullIfLost, systemCode } from '../../../../base/system-error.ts';
 import type { ChunkFiles, Extent } from '../../../../sandbox/trie/chunks.ts';
 import { disposableFailure } from '../../../storage/error.ts';
@@ -214,6 +215,12 @@ export class Segments implements ChunkFiles {
     } catch (error) {
       return nullIfLost(error) ?? false;
     }
+  }
+
+  /** The files with all bytes from an offset on, which another process can then read. */
+  filesFrom(offset: number): VersionFiles['segments'] {
+    this.#drain();
+    return this.#all.flatMap(({ start, end, path }) => (end > offset ? { start, path } : []));
   }
 
   /** Makes later reads notice files that were deleted while they were open. */

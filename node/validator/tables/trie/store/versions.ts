@@ -20,7 +20,8 @@ import {
   TrieView,
 } from '../../../../../protocol/table/trie/view.ts';
 import { turns } from '../../../../base/async.ts';
-import { Chunks, type Extent, placeOfStub, unlessLost } from '../../../../sandbox/trie/chunks.ts';
+import type { VersionFiles } from '../../../../base/interfaces.ts';
+import { Chunks, type Extent, encodeStubs, placeOfStub, unlessLost } from '../../../../sandbox/trie/chunks.ts';
 import { TrieKernel } from '../../../../sandbox/trie/kernel.ts';
 import { LaneUpdates } from './lane-updates.ts';
 import type { RootEntry, Segments } from './segments.ts';
@@ -57,6 +58,15 @@ export const bucketsIn = (view: TrieView): Buckets =>
 
 const isStub = (stub: TrieNode | null): stub is TrieNode => stub !== null;
 
+let lastFilesId = 0;
+const noFiles: VersionFiles = { filesId: 0, segments: [], buckets: new Uint8Array(0) };
+const filesOfViews = new WeakMap<TrieView, () => VersionFiles | null>();
+
+/** What a sandbox needs to read a lane's view by itself. Null unless this node has all of its rows. */
+export function filesOfView(view: TrieView): VersionFiles | null {
+  return view.top === null ? noFiles : (filesOfViews.get(view)?.() ?? null);
+}
+
 export class TrieVersions {
   readonly separator: string | null;
   readonly segments: Segments;
@@ -70,6 +80,7 @@ export class TrieVersions {
   needed: readonly Uint8Array[] = [];
   /** About how many chunks lanes and patches have written since the last relocation. */
   changedChunkCount = 0;
+  readonly #filesId = ++lastFilesId;
   readonly #segmentBytesMin: number;
   readonly #damaged: () => void;
   readonly #empty: StoredTrie;
@@ -258,10 +269,19 @@ export class TrieVersions {
 
   /** The same with the kernel's shortcuts. A proof has no use for them, because it needs every branch. */
   laneView(version: StoredTrie): TrieView {
-    return new TrieView(this.separator, version.top, (stub) => this.#open(version, stub), {
+    const view = new TrieView(this.separator, version.top, (stub) => this.#open(version, stub), {
       find: (stub, path) => this.kernel.find(stub, path),
       update: (bucket, changes) => this.#update(version.root, bucket, changes),
     });
+    filesOfViews.set(view, () => this.#filesOf(version.root));
+    return view;
+  }
+
+  #filesOf(root: Uint8Array): VersionFiles | null {
+    const stubs = this.get(root)?.buckets.filter(isStub);
+    if (!stubs?.every((stub) => this.isIntact(stub))) return null;
+    const segments = this.segments.filesFrom(Math.min(...this.#offsetsOf(stubs)));
+    return { filesId: this.#filesId, segments, buckets: encodeStubs(stubs) };
   }
 
   #open({ root, buckets }: StoredTrie, stub: TrieNode): TrieNode | null {
