@@ -51,6 +51,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   paymentsOverload: async () => (await import('./tables/payments-overload.ts')).paymentsOverload,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,
   faults: async () => (await import('./tables/faults.ts')).faultyValidator,
+  transactions: async () => (await import('./tables/transactions.ts')).transactions,
   quietRules: async () => (await import('./tables/quiet-rules.ts')).quietRules,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,

@@ -18,9 +18,14 @@ import {
   type TableSite,
   validatorsOf,
 } from './table-sites.ts';
-import { openBenchReplicas, openingCents, type TableShape } from './writer-tables.ts';
+import {
+  type BenchReplicas,
+  openBenchReplicas,
+  openingCents,
+  type TableShape,
+} from './writer-tables.ts';
 
-const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
+export const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
 /** Transfers in flight, and in one block of the replicas. */
 export const flight = Number(process.env.BENCH_FLIGHT ?? 16_384);
 export const seatCounts = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(Number);
@@ -93,6 +98,11 @@ const withFlight = (site: TableSite, count: number): Contender => ({
   measure: () => transferRate(site, count),
 });
 
+const signedBlocks = ({ block }: BenchReplicas): Contender => ({
+  name: 'PBFT, one for a block',
+  measure: async () => flight * (await rateOf(1, roundMs / 2, () => block(flight, 'block'))),
+});
+
 function releaseFlights({ name }: TableShape): readonly number[] {
   // The full load can overload 0.6, which would exaggerate the gain.
   if (releaseHasTries) return [flight, flight / 4];
@@ -106,9 +116,8 @@ async function againstPeers(pool: SitePool, shape: TableShape, effort: Effort): 
   const [ours, release] = sites;
   const replicas = await openBenchReplicas(shape);
   try {
-    const block = () => replicas.block(flight, 'block');
     for (const site of sites) await warmUp(site);
-    await block();
+    await replicas.block(flight, 'block');
     const signedCount = Math.min(flight, 1_024);
     const signedBlock = () => replicas.block(signedCount, 'each');
     const rates = await alternate(`${what}: transfers`, '/s', effort.runs(5), [
@@ -118,10 +127,7 @@ async function againstPeers(pool: SitePool, shape: TableShape, effort: Effort): 
         name: 'PBFT, a signature each',
         measure: async () => signedCount * (await rateOf(1, roundMs / 2, signedBlock)),
       },
-      {
-        name: 'PBFT, one for a block',
-        measure: async () => flight * (await rateOf(1, roundMs / 2, block)),
-      },
+      signedBlocks(replicas),
     ]);
     const memory = await memoryRow(what, ours!);
     await checkAll([...sites, replicas]);
@@ -186,6 +192,22 @@ export const writersPayments: Benchmark = {
   run: (effort) => againstPeers(ledgers, ledger2, effort),
   stopShared: ledgers.stop,
 };
+
+/** The comparison of `writersPayments` under rules 7, with only the faster kind of PBFT. */
+export async function paymentsAgainstBlocks(runs: number): Promise<Row[]> {
+  return withCleanup(async (cleanup) => {
+    cleanup.push(own.stop);
+    const site = (await own.open(['rules 7'], ledger2))[0]!;
+    const replicas = await openBenchReplicas(ledger2);
+    cleanup.push(replicas.stop);
+    await warmUp(site);
+    await replicas.block(flight, 'block');
+    const contenders = [withFlight(site, flight), signedBlocks(replicas)];
+    const rows = await alternate(`\`ledger2\`, ${rowsText}`, '/s', runs, contenders);
+    await checkAll([site, replicas]);
+    return rows;
+  });
+}
 
 /** The goal is a ratio of at least 0.9 against both lower loads. */
 export const writersOverload: Benchmark = {

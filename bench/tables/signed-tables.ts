@@ -1,20 +1,19 @@
 /** Measures transfers that users sign, against unsigned ones and the checkout in `BENCH_RELEASED`. */
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { sha256 } from '@noble/hashes/sha2.js';
 import { nativeKeys } from '../../node/base/crypto.ts';
-import {
-  createSigner,
-  type KeySigner,
-  type TableMessage,
-  type TableRow,
-} from '../../node/client/index.ts';
+import { createSigner, type TableMessage, type TableRow } from '../../node/client/index.ts';
 import { handledRequestOf } from '../../node/client/requests/reply.ts';
 import {
   markerPrefix,
   type RequestScope,
+  type RequestSigner,
+  type SignerKind,
+  signerId,
   signRequest,
 } from '../../node/client/requests/request.ts';
-import { hex, utf8 } from '../../protocol/bytes.ts';
+import { concatBytes, hex, utf8 } from '../../protocol/bytes.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import { memoryTable } from '../../test/support/tables/memory-table.ts';
@@ -46,7 +45,9 @@ const counts = {
   released: Math.min(userCount, Math.ceil(flight / 64)),
 };
 
-const signedSource = `import { isSigned, runSigned } from 'anwansi:requests';
+const passkeySite = { relyingParty: 'example.com', origins: ['https://example.com'] };
+
+export const signedSource = `import { isSigned, runSigned } from 'anwansi:requests';
 export function transact(message, db, context) {
   // The benchmark needs this time to sign requests.
   if (!isSigned(message)) return context.createdMs;
@@ -59,7 +60,7 @@ export function transact(message, db, context) {
     db.set(signer, { cents: payer.cents - cents });
     db.set(to, { cents: payee.cents + cents });
     return { left: payer.cents - cents };
-  });
+  }, { passkeys: ${JSON.stringify(passkeySite)} });
 }`;
 
 const checkSource = `import { hexToBytes, verifyEd25519, verifyP256 } from 'anwansi:crypto';
@@ -68,17 +69,46 @@ export function transact({ kind, parts }) {
   return { ed25519: verifyEd25519, p256: verifyP256, none: () => true }[kind](...bytes);
 }`;
 
+type BenchUser = RequestSigner & { readonly id: string };
+
 /** A table that can send a number of transfers at once, and returns their rate. */
 type RatedTable = {
   readonly rate: (count: number) => Promise<number>;
   readonly check: () => Promise<void>;
 };
 
-const createSigners = (kind: 'ed25519' | 'p256', length: number): Promise<KeySigner[]> =>
-  Promise.all(Array.from({ length }, () => createSigner(kind)));
+/** Signs as a browser's authenticator does, for a user who is present and verified. */
+async function softwarePasskey(): Promise<BenchUser> {
+  const { publicKey, sign } = await createSigner('p256');
+  const authenticatorData = concatBytes(
+    sha256(utf8(passkeySite.relyingParty)),
+    Uint8Array.of(5, 0, 0, 0, 0),
+  );
+  return {
+    kind: 'passkey',
+    publicKey,
+    id: signerId({ kind: 'passkey', publicKey }),
+    sign: async (text) => {
+      const challenge = Buffer.from(sha256(text)).toString('base64url');
+      const clientData = JSON.stringify({
+        type: 'webauthn.get',
+        challenge,
+        origin: passkeySite.origins[0],
+        crossOrigin: false,
+      });
+      const { signature } = await sign(concatBytes(authenticatorData, sha256(utf8(clientData))));
+      return { signature, authenticatorData, clientData };
+    },
+  };
+}
+
+export function createSigners(kind: SignerKind, length = userCount): Promise<BenchUser[]> {
+  const create = () => (kind === 'passkey' ? softwarePasskey() : createSigner(kind));
+  return Promise.all(Array.from({ length }, create));
+}
 
 /** The users pay in turn. `round` counts the payer's earlier transfers. */
-function paymentsOf(users: readonly KeySigner[], keyOf: (user: KeySigner) => string) {
+function paymentsOf(users: readonly BenchUser[], keyOf: (user: BenchUser) => string) {
   const balances = new Map(users.map((user) => [keyOf(user), openingCents]));
   let serial = 0;
   const next = () => {
@@ -110,7 +140,7 @@ function paymentsOf(users: readonly KeySigner[], keyOf: (user: KeySigner) => str
 }
 
 /** The accounts, two expired markers for each request to come, and a function that signs requests. */
-function signedWorkload(users: readonly KeySigner[], requestCount: number) {
+function signedWorkload(users: readonly BenchUser[], requestCount: number) {
   const { keys, next, check } = paymentsOf(users, ({ id }) => id);
   const markers = Array.from({ length: 2 * requestCount }, (_, at) => {
     const signer = keys[at % keys.length]!;
@@ -136,14 +166,18 @@ function expectPaid(reply: unknown): void {
     throw new Error(`a transfer was not made: ${JSON.stringify(reply)}`);
 }
 
-async function openSigned(
+export async function openSigned(
   { owner }: WriterAccounts,
   program: Uint8Array,
-  users: readonly KeySigner[],
+  users: readonly BenchUser[],
   requestCount: number,
 ): Promise<RatedTable> {
   const { rows, sign, check } = signedWorkload(users, requestCount);
-  const { address } = await owner.create('signed', { program, rows, separator: '/' });
+  const { address } = await owner.create(`signed-${users[0]!.kind}`, {
+    program,
+    rows,
+    separator: '/',
+  });
   const writer = owner.writer(address);
   const createdMs = (await writer.send({ key: 'time', message: {} })).reply as number;
   return {
@@ -174,7 +208,7 @@ async function releasedProgram(root: string, folder: string): Promise<Uint8Array
 async function openReleased(
   { owner }: WriterAccounts,
   program: Uint8Array,
-  users: readonly KeySigner[],
+  users: readonly BenchUser[],
 ): Promise<RatedTable> {
   const { keys, next, check } = paymentsOf(users, ({ publicKey }) => hex(publicKey));
   const rows = keys.map((key) => ({ key, value: { cents: openingCents, orders: 0 } }));
@@ -245,7 +279,7 @@ export const writersSigned: Benchmark = {
   run: (effort) =>
     withCleanup(async (cleanup, { directory }) => {
       const runs = effort.runs(5);
-      const users = await createSigners('ed25519', userCount);
+      const users = await createSigners('ed25519');
       const program = await buildTableProgram(signedSource);
       const fuel = await fuelRows(program);
       const tables: (RatedTable & { name: string; count: number; site: WriterAccounts })[] = [];

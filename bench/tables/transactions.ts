@@ -1,0 +1,143 @@
+/**
+ * Measures the transactions of applications: runtime 3 under rules 7, against the release in `BENCH_RELEASED`
+ * with runtime 2 under rules 6.
+ *
+ * Each part starts its own networks, which get the same calls and the same warm-up, and then take turns.
+ */
+import { randomUUID } from 'node:crypto';
+import { join, resolve } from 'node:path';
+import template from '../../programs/templates/table/source/program.ts';
+import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
+import { rateOf } from '../network/load.ts';
+import type { Benchmark, Row } from '../support/benchmark.ts';
+import { importFrom } from '../support/import-from.ts';
+import {
+  createDefinitionTable,
+  type DefinitionSite,
+  openDefinitionSite,
+  type SiteVersions,
+} from './definition-site.ts';
+import { alternate, paymentsAgainstBlocks, roundMs } from './large-tables.ts';
+import { withCleanup } from './mirror.ts';
+import { createSigners, openSigned, signedSource } from './signed-tables.ts';
+import { tpccRows } from './tpcc/tpcc.ts';
+import { openingCents, partiesOf } from './writer-tables.ts';
+
+const accountCount = 10_000;
+const branchCount = 100;
+const paymentFlight = 4_096;
+/** Requests are signed beforehand, so a run has a fixed number for each second of `BENCH_ROUND_MS`. */
+const signedKinds = {
+  ed25519: { what: 'transfers signed with Ed25519', perSecond: 1_024 },
+  passkey: { what: 'transfers signed with passkeys', perSecond: 384 },
+};
+
+type SiteRows = (sites: readonly DefinitionSite[], runs: number) => Promise<Row[]>;
+
+function signedRows(kind: keyof typeof signedKinds): SiteRows {
+  return async (sites, runs) => {
+    const { what, perSecond } = signedKinds[kind];
+    const count = Math.ceil((perSecond * roundMs) / 1_000);
+    const warmUpCount = Math.ceil(count / 2);
+    const users = await createSigners(kind);
+    const tables = [];
+    for (const site of sites) {
+      const tools = await importFrom(site.root, 'test/support/tables/transactions.ts');
+      const program = await tools.buildTableProgram(signedSource, site.runtime);
+      const { rate, check } = await openSigned(site, program, users, warmUpCount + runs * count);
+      await rate(warmUpCount);
+      tables.push({
+        name: site.name,
+        measure: () => rate(count).finally(site.synchronized),
+        check,
+      });
+    }
+    const rows = await alternate(what, '/s', runs, tables);
+    for (const { check } of tables) await check();
+    return rows;
+  };
+}
+
+async function openTemplate(site: DefinitionSite) {
+  const folder = join(site.root, 'programs/templates/table/source');
+  const table = await createDefinitionTable(site, 'shop', folder, template);
+  const balances = new Array<number>(accountCount).fill(openingCents);
+  await table.setSettings({ percent: 1 });
+  await table.importAccounts(
+    balances.map((cents, at) => ({
+      id: `a${at}`,
+      value: { branch: `b${at % branchCount}`, cents },
+    })),
+  );
+  let serial = 0;
+  const pay = (): Promise<unknown> => {
+    const [from, to] = partiesOf(++serial, accountCount);
+    balances[from]!--;
+    balances[to]!++;
+    return table.pay(
+      { from: `a${from}`, to: `a${to}`, cents: 1 },
+      { id: randomUUID(), createdMs: Date.now() },
+    );
+  };
+  await rateOf(paymentFlight, roundMs / 2, pay);
+  return {
+    name: site.name,
+    measure: () => rateOf(paymentFlight, roundMs, pay).finally(site.synchronized),
+    check: async (): Promise<void> => {
+      const expected = new Map(balances.map((cents, at) => [`accounts:a${at}`, cents]));
+      for await (const { key, value } of await table.$tables.rows(table.$address))
+        if (expected.get(key) === Object(value).cents) expected.delete(key);
+      await table.$close();
+      if (expected.size > 0) throw new Error(`${expected.size} balances are wrong`);
+    },
+  };
+}
+
+const templateRows: SiteRows = async (sites, runs) => {
+  const tables = [];
+  for (const site of sites) tables.push(await openTemplate(site));
+  const rows = await alternate("payments through the template's definition", '/s', runs, tables);
+  for (const { check } of tables) await check();
+  return rows;
+};
+
+function onSites(rowsOf: SiteRows): (runs: number) => Promise<Row[]> {
+  const all: SiteVersions[] = [{ name: 'rules 7', root: packageRoot, rules: 7, runtime: 3 }];
+  const release = process.env.BENCH_RELEASED;
+  if (release) all.push({ name: 'the release', root: resolve(release), rules: 6, runtime: 2 });
+  return (runs) =>
+    withCleanup(async (cleanup) => {
+      const sites = [];
+      for (const versions of all) sites.push(await openDefinitionSite(versions, cleanup));
+      return rowsOf(sites, runs);
+    });
+}
+
+const parts: Readonly<Record<string, (runs: number) => Promise<Row[]>>> = {
+  tpcc: onSites(tpccRows),
+  ed25519: onSites(signedRows('ed25519')),
+  passkey: onSites(signedRows('passkey')),
+  template: onSites(templateRows),
+  ledger2: paymentsAgainstBlocks,
+};
+
+/** The goals are ratios of 2 for TPC-C, 2.5 and 5 for signed transfers, 1.3 for the template and 1.25 for `ledger2`. */
+export const transactions: Benchmark = {
+  name: 'transactions',
+  question: 'How fast are the transactions of real applications?',
+  run: async (effort) => {
+    const names = process.env.BENCH_PARTS?.split(',') ?? Object.keys(parts);
+    if (!names.every((name) => Object.hasOwn(parts, name)))
+      throw new Error(`BENCH_PARTS must select from ${Object.keys(parts)}`);
+    const rows: Row[] = [];
+    // A failure must not lose the other parts.
+    for (const name of names)
+      try {
+        rows.push(...(await parts[name]!(effort.runs(5))));
+      } catch (error) {
+        console.error(`${name} failed:`, error);
+        process.exitCode = 1;
+      }
+    return rows;
+  },
+};
