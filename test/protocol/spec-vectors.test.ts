@@ -33,6 +33,7 @@ test.each([
   'certificates',
   'machine',
   'stages',
+  'signatures',
 ])('the %s vectors match this implementation', (name) => {
   expect(JSON.parse(readFileSync(fileOf(name), 'utf8'))).toEqual(found[name]);
 });

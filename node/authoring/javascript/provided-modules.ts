@@ -19,11 +19,11 @@ export function providedModules(runtime: RuntimeVersion): Plugin {
     setup: (bundler) => {
       bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, (asked) => {
         const name = asked.path.slice('anwansi:'.length);
-        const isReplaced = runtime === 3 && name === 'requests';
+        const isReplaced = runtime === 3 && name !== 'private';
         const isInRuntime = asked.namespace === namespace;
         if (isReplaced && (!isInRuntime || asked.importer.startsWith('table/')))
           return provided(`javascript-3/modules/${name}.js`);
-        // The modules of runtime 2 import those of runtime 1.
+        // The modules of later runtimes import those of runtime 1.
         return provided(runtime === 1 || isInRuntime ? name : `javascript-2/modules/${name}.js`);
       });
       bundler.onResolve({ filter: /^anwansi(\/table|:definition)$/ }, ({ path }) =>

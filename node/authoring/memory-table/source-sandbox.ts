@@ -2,10 +2,8 @@
  * Runs a definition in this process, in place of a sandbox. It uses the scripts of the newest runtime, so
  * values, refusals, promises and signed requests behave as in a built program. It counts no fuel.
  */
-import { ed25519 } from '@noble/curves/ed25519.js';
-import { p256 } from '@noble/curves/nist.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { bytesToHex, hexToBytes, utf8ToBytes } from '@noble/hashes/utils.js';
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
 import { build } from 'esbuild';
 import { assert } from '../../../protocol/assert.ts';
 import { textOfBytes } from '../../../protocol/table/row.ts';
@@ -23,6 +21,7 @@ import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { cryptoModule, providedModules } from '../javascript/provided-modules.ts';
 import { runtimeScript } from '../javascript/runtime-script.ts';
 import type { MemoryProgram } from './memory-access.ts';
+import { compiledCrypto } from './source-crypto.ts';
 import { withProgramLimits } from './source-limits.ts';
 import { nativeOf, type RowReader } from './source-native.ts';
 
@@ -32,17 +31,6 @@ type RuntimeKit = {
   readonly render: (input: string) => string;
   readonly where: () => string;
   readonly promiseError: () => Error | null;
-};
-
-const crypto = {
-  sha256,
-  bytesToHex,
-  hexToBytes,
-  utf8ToBytes,
-  verifyEd25519: (signature: Uint8Array, message: Uint8Array, key: Uint8Array) =>
-    ed25519.verify(signature, message, key, { zip215: false }),
-  verifyP256: (signature: Uint8Array, message: Uint8Array, key: Uint8Array) =>
-    p256.verify(signature, message, key, { lowS: false }),
 };
 
 /** The first frame of a stack that is in the author's files. */
@@ -62,18 +50,11 @@ async function loadRuntime() {
     bundle: true,
     write: false,
     globalName: 'requests',
-    plugins: [
-      {
-        name: 'crypto of this process',
-        setup: (bundler) =>
-          bundler.onResolve({ filter: new RegExp(cryptoModule) }, () => ({ external: true })),
-      },
-      providedModules(3),
-    ],
+    plugins: [providedModules(3)],
   });
-  const requests = new Function('require', `${outputFiles[0]!.text} return requests;`)(
-    () => crypto,
-  );
+  const requests = new Function('globalThis', `${outputFiles[0]!.text} return requests;`)({
+    [Symbol.for(cryptoModule)]: compiledCrypto,
+  });
   // The runtime changes its console and its global object, so it gets its own.
   const script = await runtimeScript({ runtime: 3, steps: true, transacts: true });
   const globals: Record<symbol, RuntimeFunctions> = {};

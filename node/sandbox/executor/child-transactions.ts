@@ -1,11 +1,16 @@
 /** Runs an order of transactions in a sandbox process, which loads this file for its first such order. */
+import { createPublicKey, verify } from 'node:crypto';
 import type { RowChannel, RowFetch, RowWrite } from '../../../protocol/table/transact/sequence.ts';
 import { askParent } from './channel.ts';
 import { HostFailure } from './instance.ts';
+import { nativeVerifier } from './native-verifier.ts';
+import { installSignatureVerifier } from './read-import.ts';
 import { sentWriteCountMax } from './row-channel.ts';
 import type { TaskHost } from './run-task.ts';
 import type { TaskResult, TransactTask } from './task.ts';
 import { runTransactTask } from './transactions.ts';
+
+installSignatureVerifier(nativeVerifier({ createPublicKey, verify }));
 
 /** Blocks until the parent has fetched what it lacked. */
 function awaitRows({ isNeeded }: RowFetch): void {

@@ -1,6 +1,7 @@
-/** The only import of a program: the function through which a transaction reads rows. */
+/** The only import of a program: the function through which a transaction reads rows and checks signatures. */
 import { mark } from '../../../protocol/assert.ts';
-import type { ImportReader } from '../../../protocol/table/transact/message.ts';
+import type { ImportReader, SignatureHost } from '../../../protocol/table/transact/message.ts';
+import type { SignatureVerifier } from '../../../protocol/table/transact/signatures.ts';
 import { readImport } from '../../../protocol/wasm/abi.ts';
 import { engine, type Global, type Memory } from './engine.ts';
 
@@ -12,6 +13,13 @@ type RunningRead = { readonly memory: Memory; readonly fuel: Global; readonly re
 
 /** Null outside of `anw_transact`. A process makes one call at a time. */
 let running: RunningRead | null = null;
+
+let signatureHost: SignatureHost | undefined;
+
+/** Chooses the verifier of this process or page. All verifiers give the same verdicts. */
+export function installSignatureVerifier(verifier: SignatureVerifier): void {
+  signatureHost = { verifier, charge: (units) => charge(running!, units) };
+}
 
 function trap(reason: string): never {
   throw new (engine.RuntimeError as new (message: string) => Error)(reason);
@@ -35,7 +43,7 @@ function read(requestAt: number, requestBytes: number, answerAt: number, room: n
   charge(running, readFuel + requestByteFuel * (requestBytes >>> 0));
   const request = region(running, requestAt >>> 0, requestBytes >>> 0);
   const target = region(running, answerAt >>> 0, room >>> 0);
-  const answer = running.read(request) ?? trap('the read is not allowed');
+  const answer = running.read(request, signatureHost) ?? trap('the read is not allowed');
   charge(running, answer.length >>> 3);
   if (answer.length <= target.length) target.set(answer);
   return answer.length;

@@ -4,6 +4,7 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { wholeOf } from '../../base/async.ts';
 import type { Executor, Files, TransactRun } from '../../base/interfaces.ts';
 import { HostFailure } from './instance.ts';
+import { nativeVerifier } from './native-verifier.ts';
 import {
   callOutcome,
   executorCalls,
@@ -12,12 +13,23 @@ import {
   transactOutcome,
 } from './outcome.ts';
 import { type OpenedProgram, openProgram } from './program.ts';
+import { installSignatureVerifier } from './read-import.ts';
 import { localFailure, runTask, type TaskHost } from './run-task.ts';
 import type { CallTask, TaskItem, TaskResult } from './task.ts';
 import { runTransactTask } from './transactions.ts';
 
 /** An executor with the files that it can read. */
 export type FiledExecutor = Executor & { readonly files: Files };
+
+let hasVerifier = false;
+
+/** Only a web page needs the portable code, and only once it runs transactions. */
+async function installVerifier(): Promise<void> {
+  const crypto = globalThis.process?.getBuiltinModule?.('node:crypto');
+  if (crypto !== undefined) return installSignatureVerifier(nativeVerifier(crypto));
+  const portable = await import('../../../protocol/table/transact/portable-verifier.ts');
+  installSignatureVerifier(portable.portableVerifier);
+}
 
 /**
  * Creates an executor without child processes. Fuel limits each call, but the thread is blocked until
@@ -66,6 +78,10 @@ export function threadExecutor(): FiledExecutor {
     callOutcome(await attempt(signal, () => runTask(task, noItems, host)));
   const transact = async (run: TransactRun): Promise<TaskResult> => {
     const { programPath, rows } = run;
+    if (run.task.checksSignatures && !hasVerifier) {
+      await installVerifier();
+      hasVerifier = true;
+    }
     // The host shares this thread, so it could not use a sample while the messages run.
     const { sample: _, ...channel } = rows;
     const work = runTransactTask(run, host.programAt(programPath), channel, host.step);

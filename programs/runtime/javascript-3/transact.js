@@ -10,6 +10,8 @@ import { databaseOf, markerPrefix, reservedReason } from './rows.js';
 const { parse, stringify } = JSON;
 /** As in protocol/table/transact/message.ts. */
 const reasonLengthMax = 200;
+/** The first rules whose hosts check signatures. */
+const signatureRules = 7;
 /** Requests scan the oldest markers, so large ones would make others pay. A marker adds one level. */
 const forMarker = { bytesMax: 1024, depth: 1 };
 /** As in node/client/requests/request.ts. */
@@ -208,6 +210,9 @@ export function withTransact(inner, read, native) {
   cleanup = cleanupOf(native, { reads, writes, removals });
   // `RuntimeFunctions` in node/definition/runtime.ts.
   globalThis[Symbol.for('anwansi:definition')] = { ...cleanup, compare: native, storedText };
+  // For `modules/signatures.js`. A step and a build have no input.
+  globalThis[Symbol.for('anwansi:signatures')] = () =>
+    input?.rules >= signatureRules ? read : undefined;
   db[Symbol.for('anwansi:requests')] = openRequest;
   for (const name of ['log', 'info', 'warn', 'error', 'debug', 'trace', 'dir', 'table'])
     console[name] = write;

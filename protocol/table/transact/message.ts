@@ -1,5 +1,5 @@
 /** Runs one transaction: answers its reads, checks its output, and prices both. */
-import { mark } from '../../assert.ts';
+import { assert, mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import type { StepReply } from '../../execution/step.ts';
 import { canonicalPair, canonicalValue } from '../canonical.ts';
@@ -7,6 +7,13 @@ import { tableReasonLengthMax } from '../failure.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
 import { InvalidRow, keyText, parseJsonText, quoted, textOfBytes, utf8Length } from '../row.ts';
 import type { FailureCause } from './outcomes.ts';
+import {
+  isValidSignature,
+  type SignatureCheck,
+  type SignatureVerifier,
+  signatureCheckOf,
+  signatureFuel,
+} from './signatures.ts';
 
 export const transactLimits = {
   /** The keys that one message reads by name or writes. */
@@ -50,14 +57,22 @@ export type MessageRows = {
   readonly range: (query: RangeQuery) => StoredRange;
 };
 
+/** What the check of a signature needs from the host of a call. */
+export type SignatureHost = {
+  /** Takes fuel from the running call, and throws its trap if too little is left. */
+  readonly charge: (units: number) => void;
+  readonly verifier: SignatureVerifier;
+};
 /** Answers a request of the program's import. Null makes the call trap. */
-export type ImportReader = (request: Uint8Array) => Uint8Array | null;
+export type ImportReader = (request: Uint8Array, host?: SignatureHost) => Uint8Array | null;
 /** Calls `anw_transact` in a fresh instance. */
 export type TransactCall = (input: Uint8Array, fuel: bigint, read: ImportReader) => StepReply;
 
 export type MessageTerms = {
   readonly input: string;
   readonly separator: string | null;
+  /** Whether the rules allow requests that check a signature. */
+  readonly checksSignatures?: boolean | undefined;
   /** The message's own limit, and what remains of the order's limits. */
   readonly fuel: bigint;
   readonly allowance: TransactCost;
@@ -133,11 +148,13 @@ class MessageMeter {
   }
 
   /** @throws InvalidRow @see spec/protocol/transactions.md Z133 */
-  answer(request: Uint8Array): Uint8Array {
+  answer(request: Uint8Array, host: SignatureHost | undefined): Uint8Array {
     mark('Z133');
     if (request.length > transactLimits.requestBytes)
       throw new InvalidRow(`a read has at most ${transactLimits.requestBytes} bytes`);
     const asked = parseJsonText(textOfBytes(request));
+    const check = this.#terms.checksSignatures ? signatureCheckOf(asked) : null;
+    if (check !== null) return verdictOf(check, host);
     if (typeof asked !== 'string') return this.#range(rangeQueryOf(asked, this.#terms.separator));
     keyText(asked);
     this.checkKeyCount([asked]);
@@ -156,6 +173,13 @@ class MessageMeter {
     if (answer === null) throw new LimitExceeded(invalidReasons.range);
     return answer;
   }
+}
+
+/** The call pays, and not its order. Its fuel then bounds its time, and a repeated call (X93) pays only once. */
+function verdictOf(check: SignatureCheck, host: SignatureHost | undefined): Uint8Array {
+  assert(host !== undefined, 'every host of transactions can check signatures');
+  host.charge(signatureFuel[check.kind]);
+  return utf8(`${isValidSignature(check, host.verifier)}`);
 }
 
 /** @throws InvalidRow @see spec/protocol/transactions.md Z134 */
@@ -222,8 +246,8 @@ function unlessInvalid<T>(work: () => T): T | InvalidRow {
 
 function callMessage(terms: MessageTerms, meter: MessageMeter, call: TransactCall): MessageEnd {
   let flaw: InvalidRow | undefined;
-  const read: ImportReader = (request) => {
-    const answer = unlessInvalid(() => meter.answer(request));
+  const read: ImportReader = (request, host) => {
+    const answer = unlessInvalid(() => meter.answer(request, host));
     if (answer instanceof InvalidRow) flaw = answer;
     return answer instanceof InvalidRow || meter.isExceeded ? null : answer;
   };

@@ -9,12 +9,14 @@
  * - `message.ts` runs one message and prices it, and `sequence.ts` runs those of an order in turn.
  * - `prefetch/` finds the rows that later messages need, and those of the next order while the sandbox runs.
  * - `rows.ts` stays with the host, and answers the sandbox's questions from the trie.
+ * - `signatures.ts` has the request that checks a signature, and `portable-verifier.ts` its arithmetic.
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
  * This file hands an order to the host. The rules are in spec/protocol/transactions.md.
  */
 import { assert, mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
+import { featuresOf } from '../../versions.ts';
 import type { TableOrder, TransactionTerms } from '../encoding/orders.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRow } from '../group-rows.ts';
@@ -106,6 +108,7 @@ export class GroupTransactions {
     const task = {
       context: JSON.stringify(context).slice(1, -1),
       separator,
+      checksSignatures: rules !== null && featuresOf(rules).signatureRequests,
       lines,
       fuel: order.fuel,
       limit,

@@ -28,6 +28,8 @@ export type SequenceTask = {
   /** The fields that the inputs of all messages share, as JSON without braces. */
   readonly context: string;
   readonly separator: string | null;
+  /** Whether the rules allow requests that check a signature. */
+  readonly checksSignatures?: boolean;
   /** Each is `[key,line,message]`. */
   readonly lines: readonly string[];
   /** The fuel limits of each message, and of the order. */
@@ -130,8 +132,8 @@ class Sequence {
       },
       range: (query) => this.#waitFor(() => this.#range(query)),
     };
-    const { separator, fuel } = this.#task;
-    const terms = { input: this.#inputAt(at), separator, fuel, allowance };
+    const { separator, checksSignatures, fuel } = this.#task;
+    const terms = { input: this.#inputAt(at), separator, checksSignatures, fuel, allowance };
     const run = runMessage(terms, rows, this.#call(at, false));
     for (const [key, value] of run.writes) {
       this.#known.set(key, [value, this.#known.get(key)![1]]);
@@ -151,8 +153,14 @@ class Sequence {
       row: (key) => orElse(this.#row(key, at), missingRow),
       range: (query) => orElse(this.#range(query), missingRange),
     };
-    const { separator, fuel } = this.#task;
-    const terms = { input: this.#inputAt(at), separator, fuel, allowance: this.spare };
+    const { separator, checksSignatures, fuel } = this.#task;
+    const terms = {
+      input: this.#inputAt(at),
+      separator,
+      checksSignatures,
+      fuel,
+      allowance: this.spare,
+    };
     this.#spend(runMessage(terms, rows, this.#call(at, true)).cost);
     return isComplete;
   };

@@ -11,12 +11,15 @@ import {
   verify,
 } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { ed25519 } from '@noble/curves/ed25519.js';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { type Stream, stream } from '../../../protocol/crypto/stream.ts';
+import { signatureFuel } from '../../../protocol/table/transact/signatures.ts';
 import { rounds } from '../../support/effort.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
+import { seededSignatures, wycheproofSignatures } from '../../support/tables/signature-cases.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 
 const source = `import * as crypto from 'anwansi:crypto';
@@ -35,12 +38,10 @@ beforeAll(async () => {
   table = await memoryTable(program);
 }, 60_000);
 
-async function replies(key: string, messages: readonly unknown[]) {
+async function replies(key: string, messages: readonly unknown[], host = table) {
   const all = [];
   for (let at = 0; at < messages.length; at += 16)
-    all.push(
-      ...(await table.run(messages.slice(at, at + 16).map((message) => ({ key, message })))),
-    );
+    all.push(...(await host.run(messages.slice(at, at + 16).map((message) => ({ key, message })))));
   return all.map(({ outcome, fuel }) => {
     expect(outcome[0]).toBe('done');
     return { reply: outcome[1], fuel };
@@ -62,7 +63,6 @@ const schemes = [
     pkcs8: '302e020100300506032b657004220420',
     keyBytes: 32,
     fuelMax: 2_000_000n,
-    vectors: 'wycheproof-ed25519',
   },
   {
     name: 'verifyP256',
@@ -71,11 +71,10 @@ const schemes = [
     pkcs8: '3041020100301306072a8648ce3d020106082a8648ce3d030107042730250201010420',
     keyBytes: 65,
     fuelMax: 10_000_000n,
-    vectors: 'wycheproof-p256',
   },
 ];
 
-describe.each(schemes)('$name', ({ name, digest, spki, pkcs8, keyBytes, fuelMax, vectors }) => {
+describe.each(schemes)('$name', ({ name, digest, spki, pkcs8, keyBytes, fuelMax }) => {
   const encoded = (key: KeyObject) => ({ key, dsaEncoding: 'ieee-p1363' }) as const;
   function nodeAccepts([signature, message, publicKey]: readonly Buffer[]): boolean {
     try {
@@ -112,15 +111,47 @@ describe.each(schemes)('$name', ({ name, digest, spki, pkcs8, keyBytes, fuelMax,
       expect(fuel).toBeLessThan(fuelMax);
     }
   });
+});
 
-  test('passes the vectors of Wycheproof', async () => {
-    const all = vectorsOf<string[]>(vectors);
-    const inputs = all.map(([, , key, message, signature]) => [signature, message, key]);
-    const results = await replies(name, inputs);
-    // An "acceptable" signature has a wrong length.
-    const wrong = all.filter(([, result], at) => results[at]!.reply !== (result === 'valid'));
-    expect(wrong).toEqual([]);
-    expect(all.length).toBeGreaterThan(140);
+describe.each([
+  ['inside the program', null],
+  ['by the host under rules 7', 7],
+])('checked %s', (_, rules) => {
+  const functions = { ed25519: 'verifyEd25519', p256: 'verifyP256' } as const;
+
+  test.each(['ed25519', 'p256'] as const)(
+    'unusual %s signatures get their verdicts',
+    async (kind) => {
+      const cases = [...wycheproofSignatures(), ...seededSignatures()].filter(
+        (one) => one.kind === kind,
+      );
+      const inputs = cases.map(({ signature, message, publicKey }) => [
+        signature,
+        message,
+        publicKey,
+      ]);
+      const host = await memoryTable(program, new Map(), '/', { rules });
+      const results = await replies(functions[kind], inputs, host);
+      expect(cases.filter(({ isValid }, at) => results[at]!.reply !== isValid)).toEqual([]);
+      // The first case is valid, and its message is short.
+      const prices = Number(results[0]!.fuel) / signatureFuel[kind];
+      expect(prices > 1 && prices < 2).toBe(rules !== null);
+    },
+  );
+
+  test('a message can be as long as a request allows, or longer', async () => {
+    const secret = new Uint8Array(32).fill(1);
+    const host = await memoryTable(program, new Map(), '/', { rules });
+    for (const length of [1_941, 1_942, 1_943, 2_049]) {
+      const message = new Uint8Array(length);
+      const parts = [ed25519.sign(message, secret), message, ed25519.getPublicKey(secret)].map(hex);
+      const results = await replies(
+        'verifyEd25519',
+        [parts, parts.with(1, hex(message.with(0, 1)))],
+        host,
+      );
+      expect(results.map(({ reply }) => reply)).toEqual([true, false]);
+    }
   });
 });
 

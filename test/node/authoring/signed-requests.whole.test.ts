@@ -214,6 +214,53 @@ test('refuses any malformed field without an exception', async () => {
     expect((await table.send(line))[0], JSON.stringify(line)).toBe('refused');
 });
 
+test('runtime 2 and runtime 3, also under rules 7, give every request the same outcome', async () => {
+  const tables = [
+    await memoryTable(await buildTableProgram(source, 2)),
+    await memoryTable(program),
+    await memoryTable(program, new Map(), '/', { rules: 7 }),
+  ];
+  const { sign } = await open();
+  const { below } = chance(Number(process.env.SEED ?? 0), 'edits');
+  const pick = <T>(list: readonly T[]): T => list[below(list.length)]!;
+  const letters = [
+    '',
+    '0',
+    'a',
+    'A',
+    'g',
+    '_',
+    '"',
+    '\\',
+    '\0',
+    '\n',
+    '[',
+    'é',
+    '\u0130',
+    '\u{1f600}',
+  ];
+  const editOf = (text: string): string => {
+    const at = pick([0, text.length - 1, below(text.length + 1)]);
+    return (text.slice(0, at) + pick(letters) + text.slice(at + below(3))).toWellFormed();
+  };
+  const seen = new Set<string>();
+  for (let turn = 0; turn < rounds(400, 20); turn++) {
+    const body = pick(letters).repeat(pick([1, 1, 1_000]));
+    const content = { key: `k${pick(letters)}`, nonce: `${turn}` };
+    const request = await sign(body, content, pick([ama, nist, passkey()]));
+    const altered = Object.entries(request.message.signed).map(([name, value]) =>
+      edited(request, { [name]: editOf(`${value}`) }),
+    );
+    const results = await Promise.all(tables.map((table) => table.run([request, ...altered])));
+    const [second, ...third] = results.map((all) => all.map(({ outcome }) => outcome));
+    expect(third).toEqual([second, second]);
+    for (const [cause, reason] of second!) seen.add(cause === 'done' ? cause : reason.slice(0, 22));
+  }
+  expect([...seen]).toEqual(
+    expect.arrayContaining(['done', 'the signature is wrong', 'expected a signed requ']),
+  );
+}, 60_000);
+
 test('a refused request cannot be submitted again once the money has arrived', async () => {
   const table = await open();
   const request = await table.sign('pay');

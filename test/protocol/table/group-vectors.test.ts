@@ -45,5 +45,10 @@ test('their outcomes are those of the specification', () => {
           `"separator":"/","table":"${table}","timeMs":1800000000000,"writer":"${writer}"}]`,
       ],
     ],
+    [['["done",true]']],
+    [['["invalid","a read asks for neither a key nor an allowed range"]']],
+    [['["out-of-fuel","out-of-fuel"]']],
+    [['["done",true]']],
+    [['["done",false]']],
   ]);
 });

@@ -1,6 +1,7 @@
 /** Generates spec/vectors/groups.json: groups of transactions, with programs in WebAssembly. */
 
 import { openProgram, transact } from '../../../node/sandbox/executor/program.ts';
+import { installSignatureVerifier } from '../../../node/sandbox/executor/read-import.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import {
@@ -10,10 +11,13 @@ import {
 } from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
+import { portableVerifier } from '../../../protocol/table/transact/portable-verifier.ts';
+import { signatureFuel } from '../../../protocol/table/transact/signatures.ts';
 import { op } from '../../fixtures/programs/assemble.ts';
 import { answeringProgram, transactProgram } from '../../fixtures/programs/transact.ts';
 import { TableHost } from '../tables/model.ts';
 import { viewOfLines } from '../tables/trie-model.ts';
+import { signatureCases } from './signature-vectors.ts';
 import { type Vectors, vectors } from './vector-cases.ts';
 
 type OrderCase = { readonly lines: readonly string[]; readonly fuelMax?: bigint };
@@ -80,7 +84,27 @@ const echo = transactProgram([
   ...[...op.i64((1_023n << 32n) + 2n), ...op.get(1), 0xad, 0x7c],
 ]);
 
+function signatureGroups(): readonly Group[] {
+  const [ed25519, p256] = signatureCases('a')
+    .filter(({ name }) => name === 'an ordinary signature')
+    .map(({ kind, publicKey, signature, message }) => [kind, publicKey, signature, message]);
+  const checking = (name: string, rules: number | null, fuel: bigint, ...asked: string[][]) => {
+    const requests = asked.map((request) => JSON.stringify(request));
+    const { terms, orders, ...group } = groupOf(name, answeringProgram(requests, '<$\n'));
+    return { ...group, terms: { ...terms, rules }, orders: [{ ...orders[0]!, fuel }] };
+  };
+  const forOne = BigInt(signatureFuel.ed25519) + 100_000n;
+  return [
+    checking('an Ed25519 signature', 7, forOne, ed25519!),
+    checking('the same under rules 6', null, forOne, ed25519!),
+    checking('the same twice, with fuel for one check', 7, forOne, ed25519!, ed25519!),
+    checking('a P-256 signature', 7, 2n ** 22n, p256!),
+    checking('the same with an empty key', 7, 2n ** 22n, p256!.with(1, '')),
+  ];
+}
+
 export function groupVectors(): Readonly<Record<string, Vectors>> {
+  installSignatureVerifier(portableVerifier);
   const wrapping = answeringProgram(['"a"', '"\\u0061"'], '=["a",0]\n=[ "a", [$] ]\n<1e3\n');
   const twice = { lines: [line, line] };
   const { fuel } = run(groupOf('', wrapping, [twice])).result.results[0]!;
@@ -106,10 +130,11 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
     groupOf('a read before an invalid request', answeringProgram(['"a"', '["p","p",1]'], '<$\n')),
     groupOf('a write before a refusal', answeringProgram(['"p/1"'], '=["a",2]\n!$\n')),
     { ...told, terms: { ...told.terms, rules: 7 } },
+    ...signatureGroups(),
   ];
   const stored = cases.map(storedFields);
   return {
-    transactions: vectors('Z130 to Z138', stored, (one) =>
+    transactions: vectors('Z130 to Z138, Z170', stored, (one) =>
       storedResult(cases[stored.indexOf(one)]!),
     ),
   };

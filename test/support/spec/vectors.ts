@@ -60,6 +60,7 @@ import { TableHost } from '../tables/model.ts';
 import { sevenTypes } from './certificate-cases.ts';
 import { certificateVectors } from './certificate-vectors.ts';
 import { orderVectors } from './order-vectors.ts';
+import { signatureVectors } from './signature-vectors.ts';
 import { elementSum, exchangeCases, exchangeVector } from './stage-cases.ts';
 import { sixStatementType } from './statement-types.ts';
 import { provedTableTypes, sixTypes, trieTypes } from './table-cases.ts';
@@ -568,5 +569,6 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     certificates: certificateVectors(),
     machine: machineVectors(),
     stages: stageVectors(),
+    signatures: signatureVectors(),
   };
 }

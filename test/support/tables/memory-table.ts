@@ -1,7 +1,7 @@
 /** A table of format 2 in memory, on which a built program runs one order at a time. */
 
 import type { MessageNote } from '../../../node/base/interfaces.ts';
-import { driveTable, TableBlobs } from '../../../node/program/local-table.ts';
+import { driveTable, TableBlobs, type TableSandbox } from '../../../node/program/local-table.ts';
 import { LocalTries } from '../../../node/program/local-tries.ts';
 import { threadExecutor } from '../../../node/sandbox/executor/thread.ts';
 import { hex } from '../../../protocol/bytes.ts';
@@ -19,14 +19,21 @@ import { linesOf } from './model.ts';
 import { type AnyRows, viewOf } from './trie-model.ts';
 
 type Line = { readonly key: string; readonly message: unknown };
+/** The rules that a call is told, and a sandbox that has the program, in place of this thread. */
+type HostOptions = { readonly rules?: number | null; readonly sandbox?: TableSandbox | undefined };
 
 export async function memoryTable(
   program: Uint8Array,
   rows: AnyRows = new Map(),
   separator: string | null = '/',
+  { rules = null, sandbox: given }: HostOptions = {},
 ) {
   const executor = threadExecutor();
-  const sandbox = { executor, programPath: await executor.files.write(program), signal: never };
+  const sandbox = given ?? {
+    executor,
+    programPath: await executor.files.write(program),
+    signal: never,
+  };
   const tries = new LocalTries();
   const first = viewOf(rows, separator);
   tries.add(first);
@@ -54,7 +61,7 @@ export async function memoryTable(
       };
       const terms: GroupTerms = {
         allows: 'transactions',
-        rules: null,
+        rules,
         table: address,
         root: table.root,
         version: 1,
