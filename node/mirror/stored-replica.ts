@@ -13,7 +13,7 @@ import {
   TrieView,
 } from '../../protocol/table/trie/view.ts';
 import { queryCountMax, viewOfWitness } from '../../protocol/table/trie/witness.ts';
-import { mapLimit, runInSlices } from '../base/async.ts';
+import { mapLimit } from '../base/async.ts';
 import {
   changesBetween,
   type LineChunks,
@@ -25,12 +25,13 @@ import { type FeedSource, fetchTop, gapError } from '../client/feed/source.ts';
 import { wrongAnswer } from '../client/tables/read/read.ts';
 import type { VersionName } from '../client/tables/read/version.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../program/local-table.ts';
-import { VersionDraft } from '../validator/tables/trie/draft.ts';
 import { type Chunks, placeOfStub } from '../sandbox/trie/chunks.ts';
+import { VersionDraft } from '../validator/tables/trie/draft.ts';
 import {
   bucketsIn,
   bucketsQuery,
   type TrieVersions,
+  updateBuckets,
 } from '../validator/tables/trie/store/versions.ts';
 import { allBuckets, type FoundTrie, type StoredTries } from './stored-tries.ts';
 
@@ -113,7 +114,12 @@ export class StoredReplica implements TrieFormatReplica {
     const base = await this.#stored(at);
     const openTrie = async (_: unknown, kept?: TrieView): Promise<TrieView> =>
       kept ?? base.versions.laneView(base.version);
-    const end = await driveTable(work, { blobs: this.#blobs, sandbox, openTrie });
+    const end = await driveTable(work, {
+      blobs: this.#blobs,
+      sandbox,
+      openTrie,
+      updateBuckets: (request) => updateBuckets(request, this.#tries.signal),
+    });
     const made: RunEnd = end;
     if ('failure' in made) return end;
     const patch = patchOf(made);
@@ -133,7 +139,7 @@ export class StoredReplica implements TrieFormatReplica {
     const changed = draft.takeFromLanes(target);
     const { writeCount } = versions.chunks;
     for (const list of changed.length > 0 ? patch.lists : [])
-      await runInSlices(draft.applyList(this.#blobs.get(list.cid)!, changed), this.#tries.signal);
+      await draft.applyLists([this.#blobs.get(list.cid)!], changed, this.#tries.signal);
     versions.changedChunkCount += versions.chunks.writeCount - writeCount;
     versions.put(root, draft.matching(target));
   }

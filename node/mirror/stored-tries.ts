@@ -15,10 +15,9 @@ import {
 } from '../../protocol/table/row.ts';
 import { trieOf, trieRoot } from '../../protocol/table/trie/node.ts';
 import type { TrieView } from '../../protocol/table/trie/view.ts';
-import { runInSlices } from '../base/async.ts';
 import type { LineChunks } from '../client/feed/format-replica.ts';
-import { relocateVersion, VersionDraft } from '../validator/tables/trie/draft.ts';
 import { LostChunk } from '../sandbox/trie/chunks.ts';
+import { relocateVersion, VersionDraft } from '../validator/tables/trie/draft.ts';
 import { openTrieStore, type TrieStore } from '../validator/tables/trie/store/trie-store.ts';
 import type { StoredTrie, TrieVersions } from '../validator/tables/trie/store/versions.ts';
 import { TableError } from '../verifier/tables/error.ts';
@@ -111,7 +110,7 @@ export class StoredTries {
     const draft = new VersionDraft(versions, versions.get(trieRoot(separator, null))!, allBuckets);
     try {
       for (let batch = await sorted.next(); batch !== null; batch = await sorted.next())
-        await runInSlices(draft.applyList(batch.bytes, allBuckets), signal);
+        await draft.applyLists([batch.bytes], allBuckets, signal);
     } finally {
       await sorted.close();
     }

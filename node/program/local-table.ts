@@ -8,6 +8,8 @@ import type {
   TableWork,
   TransactRequest,
   TrieRequest,
+  UpdatedBuckets,
+  UpdateRequest,
 } from '../../protocol/table/host.ts';
 import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../protocol/table/trie/view.ts';
@@ -57,6 +59,8 @@ export type MemoryTableHost = {
   readonly witness?: WitnessSource;
   /** Replaces both for reading, in a host that stores that version itself. */
   readonly openTrie?: (queries: readonly TrieQuery[], view?: TrieView) => Promise<TrieView>;
+  /** For views with shortcuts. */
+  readonly updateBuckets?: (request: UpdateRequest) => Promise<UpdatedBuckets>;
   /** Called after each call with its fuel, its time, and where it failed. */
   readonly onCall?: (outcome: Exclude<CallOutcome, { kind: 'local' }>, input: Uint8Array) => void;
   /** Called after each order of transactions. It makes the programs explain each message, which takes time. */
@@ -112,6 +116,8 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
         ? open(queries)
         : open([...queries, ...hints]).catch(() => open(queries));
     }
+    case 'update':
+      return host.updateBuckets?.(request);
     case 'made':
       host.tries?.derive(request.base, request.top);
       return undefined;

@@ -14,7 +14,7 @@ import type {
   SequenceTask,
 } from './transact/sequence.ts';
 import type { TrieNode } from './trie/node.ts';
-import type { TrieQuery, TrieView } from './trie/view.ts';
+import type { RowChange, TrieQuery, TrieView } from './trie/view.ts';
 
 /** Holders store pages and change lists long-term; `other` blobs are needed only while the transition runs. */
 export type TableBlobKind = 'page' | 'list' | 'other';
@@ -28,6 +28,20 @@ export type TrieRequest = {
   readonly hints?: readonly TrieQuery[];
   /** An earlier reply. The host extends it, and replies with it again. */
   readonly view?: TrieView;
+};
+
+/** The stubs of some buckets by their indexes. Null stands for a bucket without rows. */
+export type UpdatedBuckets = ReadonlyMap<number, TrieNode | null>;
+
+/**
+ * Offers changes to the host of a view that has shortcuts. The reply has the buckets that the host has
+ * changed and stored, if any. The view can open them.
+ */
+export type UpdateRequest = {
+  readonly kind: 'update';
+  readonly view: TrieView;
+  /** By bucket, in path order, each path once. */
+  readonly changes: ReadonlyMap<number, readonly RowChange[]>;
 };
 
 /** The host runs `runSequence` next to the program, connects it to `rows`, and replies with its result. */
@@ -71,6 +85,7 @@ export type TableRequest =
   /** The reply has one element: the content id of the list. */
   | { readonly kind: 'write-list'; readonly entries: readonly Uint8Array[] }
   | TrieRequest
+  | UpdateRequest
   /** Offers the trie that a group has made to a host that keeps its tries in memory. No reply is needed. */
   | {
       readonly kind: 'made';
@@ -84,7 +99,13 @@ export type TableRequest =
   /** Lets the host do something else after a few milliseconds of work. No reply is needed. */
   | { readonly kind: 'pause' };
 
-export type TableReply = readonly Uint8Array[] | StepReply | TrieView | SequenceResult | undefined;
+export type TableReply =
+  | readonly Uint8Array[]
+  | StepReply
+  | TrieView
+  | UpdatedBuckets
+  | SequenceResult
+  | undefined;
 export type TableWork<T> = Generator<TableRequest, T, TableReply>;
 
 export function* blobsOf(

@@ -91,6 +91,7 @@ export class SimulatedJobs {
           demand(program, 'the snapshot has a table that the scenario does not declare');
           return program.call(request);
         case 'trie':
+        case 'update':
         case 'made':
         case 'transact':
           throw new AssertionError('no simulation creates or loads a table of format 2');

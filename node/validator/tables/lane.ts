@@ -33,6 +33,7 @@ import type { Keepings } from './keeping.ts';
 import { type LeaseReason, type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
 import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
 import type { TrieKeeper } from './trie/keeper.ts';
+import { updateBuckets } from './trie/store/versions.ts';
 
 /** Maximum background writes per lane. */
 const writeCountMax = 8;
@@ -289,6 +290,8 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
       }
       case 'trie':
         return openTrie(request);
+      case 'update':
+        return updateBuckets(request, signal);
       default:
         return unreachable(request);
     }

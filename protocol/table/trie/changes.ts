@@ -2,6 +2,7 @@
 
 import { isDue, mapPaced, type Paced, pause } from '../../pace.ts';
 import { digestBytes } from '../../params.ts';
+import type { TableWork, UpdatedBuckets } from '../host.ts';
 import { TrieNode, trieOf } from './node.ts';
 import { bitAt, bucketIndexOf, sharedBits, sideOf } from './path.ts';
 import {
@@ -113,23 +114,25 @@ export function changeQueries(changes: readonly RowChange[]): Paced<TrieQuery[]>
 export function* applyByShortcuts(
   view: TrieView,
   changes: readonly RowChange[],
-): Paced<{ readonly top: TrieNode | null; readonly rest: readonly RowChange[] }> {
+): TableWork<{ readonly top: TrieNode | null; readonly rest: readonly RowChange[] }> {
   const unchanged = { top: view.top, rest: changes };
   if (view.shortcuts === null || changes.length === 0) return unchanged;
-  const byBucket: RowChange[][] = [];
+  const byBucket = new Map<number, RowChange[]>();
   for (const [at, change] of changes.entries()) {
     // The result for a repeated path depends on its position in the whole list: see `stretchEnd`.
     if (at > 0 && change.path === changes[at - 1]!.path) return unchanged;
-    (byBucket[bucketIndexOf(change.path)] ??= []).push(change);
+    const bucket = bucketIndexOf(change.path);
+    if (!byBucket.has(bucket)) byBucket.set(bucket, []);
+    byBucket.get(bucket)!.push(change);
     if (isDue()) yield pause;
   }
   const buckets: (TrieNode | null)[] = [];
   for (const stub of view.pieces(spanQuery(grains.buckets)))
     buckets[bucketIndexOf(stub.prefix)] = stub;
   let rest: RowChange[] = [];
-  for (const [bucket, own] of byBucket.entries()) {
-    if (own === undefined) continue;
-    const updated = yield* view.shortcuts.update(bucket, own);
+  const stored = (yield { kind: 'update', view, changes: byBucket }) as UpdatedBuckets | undefined;
+  for (const [bucket, own] of byBucket) {
+    const updated = stored?.get(bucket);
     if (updated === undefined) rest = rest.concat(own);
     else buckets[bucket] = updated;
   }

@@ -126,11 +126,6 @@ export type RowChange = { readonly path: string; readonly line: string };
 export type TrieShortcuts = {
   /** For a stub with a place, whose prefix begins the path. The depth counts from the stub. */
   readonly find: (stub: TrieNode, path: string) => FoundTrieRow | undefined;
-  /** A stub of the bucket after some changes, which are in path order. The view can open it. */
-  readonly update: (
-    bucket: number,
-    changes: readonly RowChange[],
-  ) => Paced<TrieNode | null | undefined>;
 };
 
 /** A host has lost a stub that it had passed by a shortcut. The host must abstain. */

@@ -15,8 +15,13 @@ import {
   TrieView,
 } from '../../../../protocol/table/trie/view.ts';
 import { mapLimit, runInSlices } from '../../../base/async.ts';
+import {
+  type Chunks,
+  LostChunk,
+  unlessLost,
+  unlessLostPaced,
+} from '../../../sandbox/trie/chunks.ts';
 import type { TrieReader, TrieSource } from './reader.ts';
-import { type Chunks, LostChunk, unlessLost, unlessLostPaced } from '../../../sandbox/trie/chunks.ts';
 import type { StoredTrie, TrieVersions } from './store/versions.ts';
 
 const concurrentPageCount = 4;

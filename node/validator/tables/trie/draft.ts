@@ -1,6 +1,6 @@
 /** The buckets of a version while they are written: by the kernel, or by the reference if the kernel declines. */
 import { assert } from '../../../../protocol/assert.ts';
-import { type Paced, pause } from '../../../../protocol/pace.ts';
+import { isDue, type Paced, pause } from '../../../../protocol/pace.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { applyChanges } from '../../../../protocol/table/trie/changes.ts';
 import { hashedTrieOf, isSameTrie, TrieNode } from '../../../../protocol/table/trie/node.ts';
@@ -9,6 +9,8 @@ import { allPaths, bucketIndexOf } from '../../../../protocol/table/trie/path.ts
 import { grains, selectPaced, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { runInSlices } from '../../../base/async.ts';
 import { unlessLost, unlessLostPaced } from '../../../sandbox/trie/chunks.ts';
+import { isTaskDone, type UpdateTask } from '../../../sandbox/trie/kernel.ts';
+import type { BucketTasks } from './store/kernel-threads.ts';
 import type { LaneUpdate } from './store/lane-updates.ts';
 import type { Buckets, StoredTrie, TrieVersions } from './store/versions.ts';
 
@@ -16,6 +18,8 @@ import type { Buckets, StoredTrie, TrieVersions } from './store/versions.ts';
 const sliceCount = 256;
 /** The number of chunks that a relocation moves, besides twice those that were written since the last one. */
 const relocatedCountMin = 256;
+
+type LinesByBucket = Map<number, Uint8Array>;
 
 /** A bucket with a lost chunk drops out of the draft. The caller must keep the segments pinned. */
 export class VersionDraft {
@@ -56,23 +60,59 @@ export class VersionDraft {
   }
 
   /** @throws InvalidRow */
-  *applyList(list: Uint8Array, changed: readonly number[]): Paced<void> {
-    const { kernel, separator } = this.#versions;
-    const parts = (yield* kernel.split(list)) ?? (yield* sortAndSplit(list, separator));
-    for (const [bucket, lines] of parts)
-      if (changed.includes(bucket) && this.#buckets.has(bucket))
-        this.#set(bucket, yield* unlessLostPaced(this.#withLines(bucket, lines)));
+  async applyLists(
+    lists: readonly Uint8Array[],
+    changed: readonly number[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (const parts of await runInSlices(this.#roundsOf(lists, changed), signal)) {
+      const tasks = await runInSlices(this.#takeOrPlan(parts), signal);
+      const rests = await this.#versions.threads.advance(tasks, signal);
+      await runInSlices(this.#finish(tasks, rests), signal);
+    }
   }
 
-  *#withLines(bucket: number, lines: Uint8Array): Paced<TrieNode | null> {
-    const { kernel, laneUpdates } = this.#versions;
-    const base = this.#base.buckets[bucket]!;
-    const top = this.#buckets.get(bucket)!;
-    const update = laneUpdates.takeByLines(base, lines);
-    if (update !== null && this.#versions.isIntact(update.top))
-      return top === base ? update.top : yield* this.#spliced(top, update);
-    const updated = yield* kernel.update(top, lines);
-    return updated === undefined ? yield* this.#updatedByReference(top, lines) : updated;
+  /** Divides lists by bucket. The first round has each bucket's first part, and so on. @throws InvalidRow */
+  *#roundsOf(lists: readonly Uint8Array[], changed: readonly number[]): Paced<LinesByBucket[]> {
+    const { kernel, separator } = this.#versions;
+    const rounds: LinesByBucket[] = [];
+    for (const list of lists) {
+      const parts = (yield* kernel.split(list)) ?? (yield* sortAndSplit(list, separator));
+      for (const [bucket, lines] of parts) {
+        if (!changed.includes(bucket)) continue;
+        const free = rounds.findLastIndex((round) => round.has(bucket)) + 1;
+        (rounds[free] ??= new Map()).set(bucket, lines);
+      }
+    }
+    return rounds;
+  }
+
+  /** Takes the parts that lanes have applied here, and returns tasks for the others. */
+  *#takeOrPlan(parts: LinesByBucket): Paced<BucketTasks<UpdateTask>> {
+    const tasks = new Map<number, UpdateTask>();
+    for (const [bucket, lines] of parts) {
+      const top = this.#buckets.get(bucket);
+      if (top === undefined) continue;
+      const base = this.#base.buckets[bucket]!;
+      const update = this.#versions.laneUpdates.takeByLines(base, lines);
+      if (update === null || !this.#versions.isIntact(update.top))
+        tasks.set(bucket, { top, lines });
+      else if (top === base) this.#set(bucket, update.top);
+      else this.#set(bucket, yield* unlessLostPaced(this.#spliced(top, update)));
+      if (isDue(lines.length)) yield pause;
+    }
+    return tasks;
+  }
+
+  /** Does what the threads have left. */
+  *#finish(tasks: BucketTasks<UpdateTask>, rests: BucketTasks<UpdateTask>): Paced<void> {
+    for (const [bucket, { top, lines }] of tasks) {
+      const rest = rests.get(bucket)!;
+      let updated = yield* this.#versions.kernel.update(rest.top, rest.lines);
+      if (updated === undefined)
+        updated = yield* unlessLostPaced(this.#updatedByReference(top, lines));
+      this.#set(bucket, updated);
+    }
   }
 
   /** A lane applies each list to the base. The earlier lists have changed only rows before its first path. */
@@ -98,9 +138,33 @@ export class VersionDraft {
   }
 
   /** Moves about this many of the oldest chunks, if there is much garbage. Returns how many it has written. */
-  *relocate(countMax: number): Paced<number> {
+  async relocate(countMax: number, signal: AbortSignal): Promise<number> {
+    const below = this.#versions.relocationOffset(this.#buckets);
+    let count = 0;
+    while (count < countMax) {
+      const movedCount = await this.#relocateInThreads(below, countMax - count, signal);
+      if (movedCount === 0) break;
+      count += movedCount;
+    }
+    return count + (await runInSlices(this.#relocateHere(below, countMax - count), signal));
+  }
+
+  /** Each bucket with old chunks gets an equal part of the count. */
+  async #relocateInThreads(below: number, countMax: number, signal: AbortSignal): Promise<number> {
+    const old = [...this.#buckets].filter(([, top]) => !isTaskDone({ top, below, countMax }));
+    const share = Math.ceil(countMax / old.length);
+    const tasks = new Map(old.map(([bucket, top]) => [bucket, { top, below, countMax: share }]));
+    let count = 0;
+    for (const [bucket, rest] of await this.#versions.threads.advance(tasks, signal)) {
+      assert(isSameTrie(rest.top, tasks.get(bucket)!.top), 'relocation changes no row');
+      count += share - rest.countMax;
+      this.#set(bucket, rest.top);
+    }
+    return count;
+  }
+
+  *#relocateHere(offset: number, countMax: number): Paced<number> {
     const { chunks, kernel } = this.#versions;
-    const offset = this.#versions.relocationOffset(this.#buckets);
     let count = 0;
     for (const bucket of offset > 0 ? [...this.#buckets.keys()] : [])
       while (count < countMax) {
@@ -153,14 +217,14 @@ export function relocateVersion(
     const draft = new VersionDraft(versions, version, held);
     const countMax = 2 * versions.changedChunkCount + countMin;
     versions.changedChunkCount = 0;
-    if ((await runInSlices(draft.relocate(countMax), signal)) === 0) return false;
+    if ((await draft.relocate(countMax, signal)) === 0) return false;
     versions.put(root, draft.matching(version.buckets.map((one) => one && TrieNode.stub(one))));
     return true;
   });
 }
 
 /** Divides a list in any order by bucket. @throws InvalidRow */
-function* sortAndSplit(list: Uint8Array, separator: string | null): Paced<Map<number, Uint8Array>> {
+function* sortAndSplit(list: Uint8Array, separator: string | null): Paced<LinesByBucket> {
   const changes = yield* changesIn(list, separator, allPaths);
   const parts = new Map<number, Uint8Array>();
   for (const [bucket, own] of Map.groupBy(changes, ({ path }) => bucketIndexOf(path)))

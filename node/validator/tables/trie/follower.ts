@@ -16,7 +16,7 @@ import {
 } from '../../../../protocol/table/trie/patch.ts';
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
 import { viewOfWitness } from '../../../../protocol/table/trie/witness.ts';
-import { runInSlices, turns } from '../../../base/async.ts';
+import { turns } from '../../../base/async.ts';
 import { askedPageCountMax } from '../shelf/requests.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
 import { relocateVersion, VersionDraft } from './draft.ts';
@@ -182,14 +182,13 @@ async function applyLists(
     const wanted = lists
       .slice(at, at + askedPageCountMax.pages)
       .map(({ cid }) => ({ cid, prefix: null }));
-    for (const blob of await supply.pages(of, wanted, of)) {
-      if (blob === null) return false;
-      try {
-        await runInSlices(draft.applyList(blob, buckets), of.signal);
-      } catch (error) {
-        if (error instanceof InvalidRow) return false;
-        throw error;
-      }
+    const blobs = await supply.pages(of, wanted, of);
+    if (!blobs.every((blob) => blob !== null)) return false;
+    try {
+      await draft.applyLists(blobs, buckets, of.signal);
+    } catch (error) {
+      if (error instanceof InvalidRow) return false;
+      throw error;
     }
   }
   return true;

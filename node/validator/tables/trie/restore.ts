@@ -27,10 +27,10 @@ import {
 } from '../../../../protocol/table/trie/witness.ts';
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
+import { placeOfStub, unlessLost } from '../../../sandbox/trie/chunks.ts';
 import { headIn, type ShareParts, stateOf, type TableRoot } from '../keeping.ts';
 import type { TrieKeeper } from './keeper.ts';
 import type { TrieReader } from './reader.ts';
-import { placeOfStub, unlessLost } from '../../../sandbox/trie/chunks.ts';
 import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
 export type OfferedWitness = TableRoot & { readonly witness: Uint8Array };

@@ -12,6 +12,7 @@ import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import { sum } from '../../../../protocol/table/messages.ts';
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
 import { poll, wait } from '../../../base/async.ts';
+import { LostChunk } from '../../../sandbox/trie/chunks.ts';
 import {
   type AskSeat,
   type FinalView,
@@ -24,7 +25,6 @@ import { scheduleTables } from '../schedule.ts';
 import type { TrieKeeper } from './keeper.ts';
 import { holdersOfIndex } from './reader.ts';
 import { encodeClaimRequest, readClaim } from './requests.ts';
-import { LostChunk } from '../../../sandbox/trie/chunks.ts';
 import type { TrieStore } from './store/trie-store.ts';
 import { bucketsQuery } from './store/versions.ts';
 

@@ -5,23 +5,29 @@ enum { chunkBytesMax = 256 * KiB };
 
 IMPORT(read) bool hostRead(double offset, u32 length, u8 *to);
 
-/* The chunks that this call has written. The host appends them at `outputOffset`. */
+/* The *staged* chunks, which are written but not yet stored. Until `settle`, their offsets count from
+ * `stagedOffset`, and each has a `Staging` instead of its checksum. */
 static u8 output[4 * MiB];
 static u32 outputBytes, outputCount;
-static u64 outputOffset;
+/* Equal to `stagedOffset` in kernel.ts. No file reaches it. */
+static const u64 stagedOffset = 1ull << 47;
+typedef struct __attribute__((packed, may_alias)) { u32 length : 31, caching : 1; } Staging;
 
 /* All tables share one cache: a ring of bytes with a direct-mapped index. */
-enum { ringBytes = 64 * MiB, cachedBytesMax = 4 * KiB, indexBits = 18 };
+enum { ringBytesMax = 64 * MiB, cachedBytesMax = 4 * KiB, ringBytesPerEntry = 256 };
 /* An entry's position counts all bytes that entered the ring before it. */
 typedef struct { u64 offset, position; u32 table, length; } CacheEntry;
-static CacheEntry cacheIndex[1 << indexBits];
-static u8 ring[ringBytes + cachedBytesMax + spareBytes];
+static CacheEntry cacheIndex[ringBytesMax / ringBytesPerEntry];
+static u8 ring[ringBytesMax + cachedBytesMax + spareBytes];
+/* The part of the ring that is used. Memory that is never touched costs nothing. */
+static u32 ringBytes;
 static u64 ringPosition;
 static u32 currentTable;
 
 /* Fibonacci hashing. */
 static CacheEntry *entryFor(u64 offset) {
-  return &cacheIndex[(offset ^ (u64)currentTable << 40) * 0x9e3779b97f4a7c15 >> (64 - indexBits)];
+  u64 hash = (offset ^ (u64)currentTable << 40) * 0x9e3779b97f4a7c15 >> 32;
+  return &cacheIndex[hash * (ringBytes / ringBytesPerEntry) >> 32];
 }
 
 static void addToCache(u64 offset, const u8 *chunk, u32 length) {
@@ -38,6 +44,11 @@ static const u8 *findInCache(u64 offset, u32 length) {
   return isMatch && !isOverwritten ? ring + entry->position % ringBytes : 0;
 }
 
+static const u8 *findStaged(u64 offset, u32 length) {
+  require(offset - stagedOffset + length <= outputBytes);
+  return output + (offset - stagedOffset);
+}
+
 typedef struct { Node *stubs; const u8 *lines, *end; } Chunk;
 /* A chunk that is about to be replaced is not worth caching. */
 typedef enum { uncached, cached } Caching;
@@ -46,7 +57,7 @@ static Chunk readChunk(const Place *place, Caching caching) {
   u64 offset = get48(place->offset), length = get48(place->length);
   require(length > headerBytes && length <= chunkBytesMax);
   u8 *start = allocate(length), *end = start + length;
-  const u8 *known = findInCache(offset, length);
+  const u8 *known = offset < stagedOffset ? findInCache(offset, length) : findStaged(offset, length);
   if (known) copy(start, known, length);
   else {
     require(hostRead(offset, length, start) && crc32(start + crcBytes, end) == get32(start));
@@ -89,10 +100,10 @@ static void append(const u8 *from, u32 length) {
   outputBytes += length;
 }
 
-/* Writes a list of stubs and rows as a chunk, and sets its place. */
+/* Stages a list of stubs and rows as a chunk, and sets its place. */
 static void writeChunk(const Node *pieces, Place *place, Caching caching) {
   u8 *start = output + outputBytes;
-  u64 offset = outputOffset + outputBytes, oldest = offset, totalBelow = 0;
+  u64 offset = stagedOffset + outputBytes, oldest = offset, totalBelow = 0;
   u32 stubCount = 0;
   outputBytes += headerBytes;
   for (const Node *piece = pieces; piece; piece = piece->next) {
@@ -106,13 +117,34 @@ static void writeChunk(const Node *pieces, Place *place, Caching caching) {
     if (piece->line) append(piece->line, piece->bytes);
   u32 length = output + outputBytes - start;
   put16(start + crcBytes, stubCount);
-  put32(start, crc32(start + crcBytes, start + length));
+  *(Staging *)start = (Staging){length, caching};
   put48(place->offset, offset);
   put48(place->length, length);
   put48(place->oldest, oldest);
   put48(place->total, totalBelow + length);
-  if (caching == cached) addToCache(offset, start, length);
   outputCount++;
+}
+
+static void settleOffset(u8 *at, u64 end) {
+  if (get48(at) >= stagedOffset) put48(at, get48(at) - stagedOffset + end);
+}
+
+/* Gives the staged chunks their offsets at the end of the files. The host may then store them if they
+ * have checksums. The cache needs none. */
+EXPORT(settle) void settle(double end, bool hasChecksums, bool usesCache) {
+  for (u8 *chunk = output; chunk < output + outputBytes;) {
+    Staging staging = *(Staging *)chunk;
+    u8 *at = chunk + headerBytes;
+    for (u32 count = get16(chunk + crcBytes); count > 0; count--) {
+      Tail *tail = (Tail *)(at + 2 + bytesOfBits(get16(at)));
+      settleOffset(tail->place.offset, end);
+      settleOffset(tail->place.oldest, end);
+      at = (u8 *)(tail + 1);
+    }
+    if (hasChecksums) put32(chunk, crc32(chunk + crcBytes, chunk + staging.length));
+    if (usesCache && staging.caching == cached) addToCache((u64)end + (chunk - output), chunk, staging.length);
+    chunk += staging.length;
+  }
 }
 
 static u32 levelOf(const Node *node) {

@@ -1,8 +1,8 @@
 /* The trie kernel: finds, changes and relocates rows directly in a validator's chunks.
  *
  * node/sandbox/trie/kernel.ts is its host. The host calls `begin`, fills `input` and `topStub`,
- * calls one operation, and appends `output` to the table's files. All memory is static, and only the cache
- * outlives a call.
+ * and calls one operation, which stages its chunks in `output`. The host then calls `settle`, possibly in
+ * the kernel of another thread, and appends `output` to the table's files. All memory is static.
  *
  * protocol/table/trie/ is the reference. The kernel either has the same result, or declines. It never
  * decides that a line is invalid or that a chunk is lost. */
@@ -28,13 +28,19 @@ EXPORT(separatorAt) void *separatorAt(void) { return &separator; }
 EXPORT(outputAt) void *outputAt(void) { return output; }
 EXPORT(outputBytes) u32 getOutputBytes(void) { return outputBytes; }
 EXPORT(outputCount) u32 getOutputCount(void) { return outputCount; }
-EXPORT(initialize) void initialize(void) { fillCrcTables(); }
 
-/* `end` is the size of the table's files. */
-EXPORT(begin) void begin(u32 table, double end) {
+EXPORT(initialize) void initialize(u32 cacheBytes) {
+  fillCrcTables();
+  ringBytes = MIN(cacheBytes, ringBytesMax);
+}
+
+static u32 keptBytes;
+
+/* Keeps the chunks in the first `stagedBytes` of `output`. */
+EXPORT(begin) void begin(u32 table, u32 stagedBytes) {
   currentTable = table;
-  outputOffset = end;
-  arenaBytes = outputBytes = outputCount = busySlots = 0;
+  outputBytes = keptBytes = stagedBytes;
+  arenaBytes = outputCount = busySlots = 0;
 }
 
 /* Looks up the path in `input`, which must begin with the stub's prefix. Returns the number of branches on
@@ -171,7 +177,7 @@ EXPORT(update) bool update(bool hasRows, u32 length) {
 }
 
 static void move(Place *place, u64 below, u32 countMax) {
-  bool isSliceOver = outputCount >= countMax || outputBytes >= sliceBytes;
+  bool isSliceOver = outputCount >= countMax || outputBytes - keptBytes >= sliceBytes;
   if (isSliceOver || get48(place->oldest) >= below) return;
   Chunk chunk = readChunk(place, uncached);
   for (Node *stub = chunk.stubs; stub; stub = stub->next) move(placeOf(stub), below, countMax);

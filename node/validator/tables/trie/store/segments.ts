@@ -147,12 +147,21 @@ export class Segments implements ChunkFiles {
     if (this.#isDropped) return 0;
     if (this.#pendingBytes >= pendingBytesMax) this.#drain();
     if (this.#growing === null || isFull(this.#growing)) this.#rotate();
+    const segment = this.#growing!;
+    if (bytes.length < pendingBytesMax) this.#collect(bytes);
+    else {
+      this.#drain();
+      this.#write(bytes, segment.end);
+    }
+    segment.end += bytes.length;
+    return this.end - bytes.length;
+  }
+
+  #collect(bytes: Uint8Array): void {
     const length = this.#pendingBytes + bytes.length;
     if (length > this.#pending.length) this.#pending = Buffer.concat([this.#pending], 2 * length);
     this.#pending.set(bytes, this.#pendingBytes);
     this.#pendingBytes = length;
-    this.#growing!.end += bytes.length;
-    return this.end - bytes.length;
   }
 
   /** Makes the next append begin a segment. The last one may have been deleted or damaged. */
@@ -178,10 +187,14 @@ export class Segments implements ChunkFiles {
   /** After a failure, such as a full disk, the same bytes are written again. */
   #drain(): void {
     if (this.#pendingBytes === 0) return;
-    const { path, start, end } = this.#all.at(-1)!;
-    const bytes = this.#pending.subarray(0, this.#pendingBytes);
-    const position = end - start - bytes.length;
-    assert(position >= 0, 'pending bytes belong to the last segment');
+    this.#write(this.#pending.subarray(0, this.#pendingBytes), this.end - this.#pendingBytes);
+    this.#pendingBytes = 0;
+  }
+
+  #write(bytes: Uint8Array, offset: number): void {
+    const { path, start } = this.#all.at(-1)!;
+    const position = offset - start;
+    assert(position >= 0, 'new bytes belong to the last segment');
     this.#unflushed.add(path);
     try {
       for (let at = 0; at < bytes.length; )
@@ -191,7 +204,6 @@ export class Segments implements ChunkFiles {
       // The file was deleted. The next flush reports that.
       this.#growing = null;
     }
-    this.#pendingBytes = 0;
   }
 
   #segmentAt(offset: number) {

@@ -4,25 +4,27 @@
  * A version is stored as a chunk with the stubs of its buckets. Nothing counts references: old chunks that
  * are still needed are copied to the end, and a segment is *retired* once no needed version reaches it.
  */
-import { assert } from '../../../../../protocol/assert.ts';
+import { assert, present } from '../../../../../protocol/assert.ts';
 import { byteText, sameBytes } from '../../../../../protocol/bytes.ts';
 import { recent } from '../../../../../protocol/lru.ts';
 import type { Paced } from '../../../../../protocol/pace.ts';
 import { bucketCount } from '../../../../../protocol/table/holders.ts';
+import type { UpdatedBuckets, UpdateRequest } from '../../../../../protocol/table/host.ts';
 import { encodeLines } from '../../../../../protocol/table/lines.ts';
 import { isSameTrie, TrieNode, trieOf, trieRoot } from '../../../../../protocol/table/trie/node.ts';
 import { bucketIndexOf, spanOf } from '../../../../../protocol/table/trie/path.ts';
-import {
-  grains,
-  type RowChange,
-  select,
-  spanQuery,
-  TrieView,
-} from '../../../../../protocol/table/trie/view.ts';
-import { turns } from '../../../../base/async.ts';
+import { grains, select, spanQuery, TrieView } from '../../../../../protocol/table/trie/view.ts';
+import { isSliceOver, nextSlice, runInSlices, turns } from '../../../../base/async.ts';
 import type { VersionFiles } from '../../../../base/interfaces.ts';
-import { Chunks, type Extent, encodeStubs, placeOfStub, unlessLost } from '../../../../sandbox/trie/chunks.ts';
-import { TrieKernel } from '../../../../sandbox/trie/kernel.ts';
+import {
+  Chunks,
+  type Extent,
+  encodeStubs,
+  placeOfStub,
+  unlessLost,
+} from '../../../../sandbox/trie/chunks.ts';
+import { TrieKernel, type UpdateTask } from '../../../../sandbox/trie/kernel.ts';
+import { type BucketTasks, KernelThreads } from './kernel-threads.ts';
 import { LaneUpdates } from './lane-updates.ts';
 import type { RootEntry, Segments } from './segments.ts';
 
@@ -60,11 +62,24 @@ const isStub = (stub: TrieNode | null): stub is TrieNode => stub !== null;
 
 let lastFilesId = 0;
 const noFiles: VersionFiles = { filesId: 0, segments: [], buckets: new Uint8Array(0) };
-const filesOfViews = new WeakMap<TrieView, () => VersionFiles | null>();
+const laneViews = new WeakMap<
+  TrieView,
+  { readonly versions: TrieVersions; readonly root: Uint8Array }
+>();
 
 /** What a sandbox needs to read a lane's view by itself. Null unless this node has all of its rows. */
 export function filesOfView(view: TrieView): VersionFiles | null {
-  return view.top === null ? noFiles : (filesOfViews.get(view)?.() ?? null);
+  const own = laneViews.get(view);
+  return view.top === null ? noFiles : (own?.versions.filesOf(own.root) ?? null);
+}
+
+/** Changes and stores those buckets of a lane's view that are intact, and that the kernel accepts. */
+export function updateBuckets(
+  { view, changes }: UpdateRequest,
+  signal: AbortSignal,
+): Promise<UpdatedBuckets> {
+  const { versions, root } = present(laneViews.get(view), 'the store of a view with shortcuts');
+  return versions.update(root, changes, signal);
 }
 
 export class TrieVersions {
@@ -72,6 +87,7 @@ export class TrieVersions {
   readonly segments: Segments;
   readonly chunks: Chunks;
   readonly kernel: TrieKernel;
+  readonly threads: KernelThreads;
   /** Replaced after any damage, because an update may have lost chunks even if its bucket has no copy yet. */
   laneUpdates = new LaneUpdates();
   /** The last stored copy of each bucket that this node keeps, from whichever version. */
@@ -108,6 +124,12 @@ export class TrieVersions {
     this.segments = segments;
     this.chunks = new Chunks(segments, separator);
     this.kernel = new TrieKernel(segments, separator, this.chunks);
+    this.threads = new KernelThreads({
+      id: this.#filesId,
+      separator,
+      segments,
+      kernel: this.kernel,
+    });
     this.#segmentBytesMin = segments.segmentBytes;
     this.#damaged = damaged;
     this.#empty = { root: trieRoot(separator, null), buckets: bucketsOf([]), top: null };
@@ -271,13 +293,12 @@ export class TrieVersions {
   laneView(version: StoredTrie): TrieView {
     const view = new TrieView(this.separator, version.top, (stub) => this.#open(version, stub), {
       find: (stub, path) => this.kernel.find(stub, path),
-      update: (bucket, changes) => this.#update(version.root, bucket, changes),
     });
-    filesOfViews.set(view, () => this.#filesOf(version.root));
+    laneViews.set(view, { versions: this, root: version.root });
     return view;
   }
 
-  #filesOf(root: Uint8Array): VersionFiles | null {
+  filesOf(root: Uint8Array): VersionFiles | null {
     const stubs = this.get(root)?.buckets.filter(isStub);
     if (!stubs?.every((stub) => this.isIntact(stub))) return null;
     const segments = this.segments.filesFrom(Math.min(...this.#offsetsOf(stubs)));
@@ -304,22 +325,47 @@ export class TrieVersions {
     return pieces.find((piece) => isSameTrie(piece, stub)) ?? stub;
   }
 
-  /** Starts from the bucket's present copy, which may have been relocated since the lane opened its view. */
-  *#update(
+  /** Applies a lane's changes to a version, and remembers the results for their patch. */
+  async update(
     root: Uint8Array,
-    bucket: number,
-    changes: readonly RowChange[],
-  ): Paced<TrieNode | null | undefined> {
-    const base = this.get(root)?.buckets[bucket];
-    if (base === undefined || !this.isIntact(base)) return undefined;
+    changes: UpdateRequest['changes'],
+    signal: AbortSignal,
+  ): Promise<UpdatedBuckets> {
     // An update that was running during damage must not be remembered after it.
     const { laneUpdates } = this;
-    const lines = yield* encodeLines(changes.map(({ line }) => line));
+    const tasks = await runInSlices(this.#tasksOf(root, changes), signal);
     const { writeCount } = this.chunks;
-    const top = yield* this.kernel.update(base, lines);
+    const rests = await this.threads.advance(tasks, signal);
+    const updated = await runInSlices(this.#finish(rests), signal);
     this.changedChunkCount += this.chunks.writeCount - writeCount;
-    if (top !== undefined) laneUpdates.add(base, lines, { top, from: changes[0]!.path });
-    return top;
+    for (const [bucket, top] of updated) {
+      const { top: base, lines } = tasks.get(bucket)!;
+      laneUpdates.add(base, lines, { top, from: changes.get(bucket)![0]!.path });
+      if (isSliceOver()) await nextSlice();
+    }
+    return updated;
+  }
+
+  /** Starts from each bucket's present copy, which may have been relocated since the lane opened its view. */
+  *#tasksOf(root: Uint8Array, changes: UpdateRequest['changes']): Paced<BucketTasks<UpdateTask>> {
+    const buckets = this.get(root)?.buckets;
+    const tasks = new Map<number, UpdateTask>();
+    for (const [bucket, own] of changes) {
+      const top = buckets?.[bucket];
+      if (top === undefined || !this.isIntact(top)) continue;
+      tasks.set(bucket, { top, lines: yield* encodeLines(own.map(({ line }) => line)) });
+    }
+    return tasks;
+  }
+
+  /** Does what the threads have left. */
+  *#finish(rests: BucketTasks<UpdateTask>): Paced<UpdatedBuckets> {
+    const updated = new Map<number, TrieNode | null>();
+    for (const [bucket, rest] of rests) {
+      const top = yield* this.kernel.update(rest.top, rest.lines);
+      if (top !== undefined) updated.set(bucket, top);
+    }
+    return updated;
   }
 
   /** The offset below which chunks should be relocated; 0 if there is little garbage. */

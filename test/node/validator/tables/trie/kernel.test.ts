@@ -6,11 +6,13 @@ import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { hasClang } from '../../../../../node/authoring/languages/c.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
+import { driveTable, TableBlobs } from '../../../../../node/program/local-table.ts';
 import { placeOfStub } from '../../../../../node/sandbox/trie/chunks.ts';
 import { OpenFiles, Segments } from '../../../../../node/validator/tables/trie/store/segments.ts';
 import {
   bucketsOf,
   TrieVersions,
+  updateBuckets,
 } from '../../../../../node/validator/tables/trie/store/versions.ts';
 import { buildTrieKernel, trieKernelPath } from '../../../../../programs/runtime/trie/build.ts';
 import { AssertionError } from '../../../../../protocol/assert.ts';
@@ -18,6 +20,7 @@ import { sameBytes, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { type Stream, stream } from '../../../../../protocol/crypto/stream.ts';
 import { unpaced } from '../../../../../protocol/pace.ts';
+import type { UpdateRequest } from '../../../../../protocol/table/host.ts';
 import { bytesOfLines } from '../../../../../protocol/table/row.ts';
 import {
   applyByShortcuts,
@@ -197,12 +200,19 @@ test.each([
   expect(unpaced(kernel.update(null, utf8(text)))).toBeUndefined();
 });
 
-test('a lane leaves all of a list with a repeated path to the reference', () => {
+test('a lane leaves all of a list with a repeated path to the reference', async () => {
   const store = newStore();
   const view = store.laneView(store.get(trieRoot('/', null))!);
   const changes = changesOf(numberedRows(9, 1));
-  const restOf = (all: readonly RowChange[]) => unpaced(applyByShortcuts(view, all)).rest.length;
-  expect([restOf(changes), restOf([changes[0]!, ...changes])]).toEqual([0, 10]);
+  const { signal } = new AbortController();
+  const host = {
+    blobs: new TableBlobs(),
+    sandbox: null,
+    updateBuckets: (request: UpdateRequest) => updateBuckets(request, signal),
+  };
+  const restOf = async (all: readonly RowChange[]) =>
+    (await driveTable(applyByShortcuts(view, all), host)).rest.length;
+  expect([await restOf(changes), await restOf([changes[0]!, ...changes])]).toEqual([0, 10]);
 });
 
 const chain = deepChain();

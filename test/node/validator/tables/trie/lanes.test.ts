@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
 import { transactInSandbox } from '../../../../../node/program/transact-host.ts';
 import { runTableTask } from '../../../../../node/validator/tables/lane.ts';
+import { updateBuckets } from '../../../../../node/validator/tables/trie/store/versions.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { pause, unpaced } from '../../../../../protocol/pace.ts';
 import type { TableOutcomeSize } from '../../../../../protocol/table/encoding/rounds.ts';
@@ -54,11 +55,13 @@ async function filledSeat() {
     for (let next = work.next(); ; ) {
       if (next.done) return next.value;
       const asked = next.value;
-      next = work.next(
-        asked.kind === 'trie' && (asked.view ? asked.view.shortcuts !== null : isOwn())
-          ? (await seat.keeper.open(read(), asked.queries, asked.view))!
-          : host.run(asking(asked)),
-      );
+      if (asked.kind === 'update') next = work.next(await updateBuckets(asked, read().signal));
+      else
+        next = work.next(
+          asked.kind === 'trie' && (asked.view ? asked.view.shortcuts !== null : isOwn())
+            ? (await seat.keeper.open(read(), asked.queries, asked.view))!
+            : host.run(asking(asked)),
+        );
     }
   };
   const follow = async (size: TableOutcomeSize): Promise<void> => {
@@ -101,13 +104,17 @@ test.each(kinds)(
     for (const isOwn of [() => true, () => turn++ % 7 < 5, () => false]) {
       const { history, host, runLane, follow, versions } = await filledSeat();
       const work = () => writes[kind](history.head.root, host);
-      const updates = vi.spyOn(versions.kernel, 'update');
+      const updates = vi.spyOn(versions.threads, 'advance');
+      const lineBytes = () =>
+        updates.mock.calls
+          .flatMap(([tasks]) => [...tasks.values()])
+          .reduce((sum, task) => sum + ('lines' in task ? task.lines.length : 0), 0);
       const size = await runLane(work(), isOwn);
       expect(size).toEqual(host.run(work()));
-      const laneCount = updates.mock.calls.length;
+      const laneBytes = lineBytes();
       await follow(size);
-      if (totals.size === 0) expect(updates.mock.calls.length).toBe(laneCount);
-      totals.add(updates.mock.calls.reduce((sum, [, lines]) => sum + lines.length, 0));
+      if (totals.size === 0) expect(lineBytes()).toBe(laneBytes);
+      totals.add(lineBytes());
       expect(history.witnessBytes).toBe(0);
     }
     expect(totals.size).toBe(1);
@@ -185,12 +192,14 @@ test('a loss during a range query is not reported as a fault of the sandbox', as
 test.each([true, false])(
   'an update of an empty bucket is reused only if its flush succeeded: %s',
   async (isFlushed) => {
-    const { versions } = await filledSeat();
+    const { versions, read } = await filledSeat();
     const empty = versions.get(trieRoot('/', null))!;
     versions.renew(empty);
-    const view = versions.laneView(empty);
-    const path = view.pathOf('k');
-    const top = unpaced(view.shortcuts!.update(bucketIndexOf(path), [{ path, line: '["k",1]' }]))!;
+    const path = versions.view(empty).pathOf('k');
+    const changes = new Map([[bucketIndexOf(path), [{ path, line: '["k",1]' }]]]);
+    const top = (await versions.update(empty.root, changes, read().signal)).get(
+      bucketIndexOf(path),
+    )!;
     vi.spyOn(versions.segments, 'flush').mockResolvedValueOnce(isFlushed);
     await versions.flush();
     expect(versions.laneUpdates.takeByResult(null, top) !== null).toBe(isFlushed);

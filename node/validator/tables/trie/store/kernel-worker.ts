@@ -1,0 +1,142 @@
+/**
+ * A thread of `kernel-threads.ts`. It reads a table's files, and stages new chunks with its own kernel.
+ *
+ * It writes no file, keeps none open between two rounds, and gives up a task at any fault.
+ */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { parentPort, workerData } from 'node:worker_threads';
+import { assert } from '../../../../../protocol/assert.ts';
+import { recent } from '../../../../../protocol/lru.ts';
+import type { VersionFiles } from '../../../../base/interfaces.ts';
+import {
+  type ChunkFiles,
+  Chunks,
+  decodeStubs,
+  type Extent,
+  encodeStubs,
+} from '../../../../sandbox/trie/chunks.ts';
+import {
+  isTaskDone,
+  type KernelTask,
+  limitKernelCache,
+  restOfTask,
+  type TaskProgress,
+  TrieKernel,
+} from '../../../../sandbox/trie/kernel.ts';
+
+/** The kernel has room for 4 MiB, and one more call can add about 1.25 MiB. */
+const stagedBytesMax = 2.5 * 1024 * 1024;
+const openFileCountMax = 64;
+/** The tables whose chunks stay in the cache. */
+const tableCountMax = 256;
+
+/** `shared` has the lines of a round, and then its staged chunks. Only one side uses it at a time. */
+export type WorkerData = { readonly shared: SharedArrayBuffer; readonly cacheBytes: number };
+
+/** `top` is an encoded stub, or empty. `from` and `to` are the place of the lines in the shared bytes. */
+export type SentTask = { readonly top: Uint8Array } & (
+  | { readonly from: number; readonly to: number }
+  | { readonly below: number; readonly countMax: number }
+);
+
+export type RoundRequest = {
+  /** The offset at which the chunks of the last round were stored; null if they were not. */
+  readonly lastStart: number | null;
+  readonly tableId: number;
+  readonly separator: string | null;
+  readonly segments: VersionFiles['segments'];
+  readonly tasks: readonly SentTask[];
+};
+
+export type RoundReply = {
+  readonly stagedBytes: number;
+  /** For the first tasks, and at least one. Null if the kernel has declined. */
+  readonly results: readonly ((Omit<TaskProgress, 'top'> & { readonly top: Uint8Array }) | null)[];
+};
+
+class RoundFiles implements ChunkFiles {
+  readonly end = 0;
+  readonly isDropped = false;
+  readonly #descriptors = new Map<string, number>();
+  segments: VersionFiles['segments'] = [];
+
+  read({ offset, length }: Extent, into: Uint8Array, at = 0): boolean {
+    const segment = this.segments.findLast(({ start }) => start <= offset);
+    if (segment === undefined) return false;
+    try {
+      return (
+        readSync(this.#open(segment.path), into, at, length, offset - segment.start) === length
+      );
+    } catch {
+      // The main thread repeats the read, and decides what its error means.
+      return false;
+    }
+  }
+
+  #open(path: string): number {
+    if (!this.#descriptors.has(path)) {
+      if (this.#descriptors.size === openFileCountMax) this.close();
+      this.#descriptors.set(path, openSync(path, 'r'));
+    }
+    return this.#descriptors.get(path)!;
+  }
+
+  close(): void {
+    for (const descriptor of this.#descriptors.values()) closeSync(descriptor);
+    this.#descriptors.clear();
+  }
+
+  append(): never {
+    assert(false, 'only the main thread stores chunks');
+  }
+}
+
+const { shared: sharedBuffer, cacheBytes } = workerData as WorkerData;
+const shared = new Uint8Array(sharedBuffer);
+const files = new RoundFiles();
+const kernels = recent<TrieKernel>(tableCountMax);
+/** What the last round has left in the kernel. */
+let last: { readonly kernel: TrieKernel; staged: Uint8Array } | null = null;
+
+function kernelOf({ tableId, separator }: RoundRequest): TrieKernel {
+  const kernel =
+    kernels.get(`${tableId}`) ?? new TrieKernel(files, separator, new Chunks(files, separator));
+  kernels.set(`${tableId}`, kernel);
+  return kernel;
+}
+
+function taskOf(sent: SentTask): KernelTask {
+  const top = decodeStubs(sent.top)[0] ?? null;
+  return 'from' in sent ? { top, lines: shared.subarray(sent.from, sent.to) } : { ...sent, top };
+}
+
+/** Works on a task until it is done, or the round has staged enough. */
+function advance(round: NonNullable<typeof last>, sent: SentTask): RoundReply['results'][number] {
+  let task = taskOf(sent);
+  let lineBytes = 0;
+  let chunkCount = 0;
+  do {
+    const done = round.kernel.stage(task, round.staged.length);
+    if (done === undefined) return null;
+    round.staged = done.staged;
+    lineBytes += done.lineBytes;
+    chunkCount += done.chunkCount;
+    task = restOfTask(task, done);
+  } while (!isTaskDone(task) && round.staged.length < stagedBytesMax);
+  return { top: encodeStubs(task.top === null ? [] : [task.top]), lineBytes, chunkCount };
+}
+
+function runRound(request: RoundRequest): RoundReply {
+  if (request.lastStart !== null) last!.kernel.cacheStaged(last!.staged.length, request.lastStart);
+  last = { kernel: kernelOf(request), staged: new Uint8Array(0) };
+  files.segments = request.segments;
+  const results: RoundReply['results'][number][] = [];
+  for (const sent of request.tasks)
+    if (last.staged.length < stagedBytesMax) results.push(advance(last, sent));
+  files.close();
+  shared.set(last.staged);
+  return { stagedBytes: last.staged.length, results };
+}
+
+limitKernelCache(cacheBytes);
+parentPort!.on('message', (request: RoundRequest) => parentPort!.postMessage(runRound(request)));
