@@ -1,11 +1,11 @@
 /** The function of programs/runtime/signatures/crypto.c, for a definition's source. */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
-import { portableVerifier } from '../../../protocol/table/transact/portable-verifier.ts';
 import {
   isValidSignature,
   type SignatureKind,
 } from '../../../protocol/table/transact/signatures.ts';
+import { portableVerifier } from '../../sandbox/executor/portable-verifier.ts';
 
 const hexOf = (buffer: ArrayBuffer): string => hex(new Uint8Array(buffer));
 const bufferOf = (bytes: Uint8Array): ArrayBuffer => new Uint8Array(bytes).buffer;

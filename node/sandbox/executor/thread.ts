@@ -27,7 +27,7 @@ let hasVerifier = false;
 async function installVerifier(): Promise<void> {
   const crypto = globalThis.process?.getBuiltinModule?.('node:crypto');
   if (crypto !== undefined) return installSignatureVerifier(nativeVerifier(crypto));
-  const portable = await import('../../../protocol/table/transact/portable-verifier.ts');
+  const portable = await import('./portable-verifier.ts');
   installSignatureVerifier(portable.portableVerifier);
 }
 

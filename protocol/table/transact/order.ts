@@ -9,7 +9,7 @@
  * - `message.ts` runs one message and prices it, and `sequence.ts` runs those of an order in turn.
  * - `prefetch/` finds the rows that later messages need, and those of the next order while the sandbox runs.
  * - `rows.ts` stays with the host, and answers the sandbox's questions from the trie.
- * - `signatures.ts` has the request that checks a signature, and `portable-verifier.ts` its arithmetic.
+ * - `signatures.ts` has the request that checks a signature, and decides which encodings are valid.
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
  * This file hands an order to the host. The rules are in spec/protocol/transactions.md.

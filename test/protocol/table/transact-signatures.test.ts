@@ -5,9 +5,9 @@
 import * as crypto from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { nativeVerifier } from '../../../node/sandbox/executor/native-verifier.ts';
+import { portableVerifier } from '../../../node/sandbox/executor/portable-verifier.ts';
 import { textOf, utf8 } from '../../../protocol/bytes.ts';
 import { runMessage, type SignatureHost } from '../../../protocol/table/transact/message.ts';
-import { portableVerifier } from '../../../protocol/table/transact/portable-verifier.ts';
 import { isValidSignature, signatureFuel } from '../../../protocol/table/transact/signatures.ts';
 import { signatureCases } from '../../support/spec/signature-vectors.ts';
 import { seededSignatures, wycheproofSignatures } from '../../support/tables/signature-cases.ts';

@@ -1,5 +1,6 @@
 /** Generates spec/vectors/groups.json: groups of transactions, with programs in WebAssembly. */
 
+import { portableVerifier } from '../../../node/sandbox/executor/portable-verifier.ts';
 import { openProgram, transact } from '../../../node/sandbox/executor/program.ts';
 import { installSignatureVerifier } from '../../../node/sandbox/executor/read-import.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
@@ -11,7 +12,6 @@ import {
 } from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
-import { portableVerifier } from '../../../protocol/table/transact/portable-verifier.ts';
 import { signatureFuel } from '../../../protocol/table/transact/signatures.ts';
 import { op } from '../../fixtures/programs/assemble.ts';
 import { answeringProgram, transactProgram } from '../../fixtures/programs/transact.ts';

@@ -1,6 +1,7 @@
 /** Generates spec/vectors/signatures.json, and more such cases: signatures on which libraries disagree. */
 import { p256 } from '@noble/curves/nist.js';
 import { sha256 } from '@noble/hashes/sha2.js';
+import { portableVerifier } from '../../../node/sandbox/executor/portable-verifier.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import {
   Curve,
@@ -9,7 +10,6 @@ import {
   littleEndian,
   order,
 } from '../../../protocol/crypto/point.ts';
-import { portableVerifier } from '../../../protocol/table/transact/portable-verifier.ts';
 import {
   isValidSignature,
   type SignatureCheck,

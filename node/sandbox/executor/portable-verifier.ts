@@ -1,20 +1,20 @@
 /**
- * The verifier of `signatures.ts` in plain JavaScript, for hosts without native code.
+ * The verifier of protocol/table/transact/signatures.ts in plain JavaScript, for web pages.
  *
  * It uses only the library's arithmetic. The library's own `verify` catches every error, and for Ed25519 it
  * multiplies by the cofactor.
  */
 import { p256 } from '@noble/curves/nist.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { hex, unhex } from '../../bytes.ts';
-import { Curve, hashToScalar } from '../../crypto/point.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
+import { Curve, hashToScalar } from '../../../protocol/crypto/point.ts';
 import {
   bigEndianAt,
   edwardsY,
   littleEndianAt,
   numberDigits,
   type SignatureVerifier,
-} from './signatures.ts';
+} from '../../../protocol/table/transact/signatures.ts';
 
 /** Whether x² = (y² - 1) / (dy² + 1) has a solution other than 0, by Euler's criterion. */
 function hasEdwardsX(y: bigint): boolean {
