@@ -4,8 +4,10 @@ import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { semaphore } from '../../node/base/async.ts';
+import type { HostRows } from '../../node/base/interfaces.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { driveTable, TableBlobs } from '../../node/program/local-table.ts';
+import type { SandboxedProgram } from '../../node/program/program.ts';
 import { createExecutor } from '../../node/sandbox/executor/pool.ts';
 import { exportsTransact } from '../../node/sandbox/executor/program.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
@@ -13,9 +15,9 @@ import { textEnd } from '../../protocol/json.ts';
 import { emptyMap, mapRoot, mapUpdate, type StateMap } from '../../protocol/merkle/map.ts';
 import { type AddressedRow, runRows, type StepTally } from '../../protocol/table/call.ts';
 import { messageFuelMax } from '../../protocol/table/encoding/rounds.ts';
-import type { TableWork, TransactRows } from '../../protocol/table/host.ts';
+import type { TableWork } from '../../protocol/table/host.ts';
 import { compareKeys, linesOfBytes, textAt } from '../../protocol/table/row.ts';
-import type { SequenceResult } from '../../protocol/table/transact/sequence.ts';
+import type { RowWrite } from '../../protocol/table/transact/sequence.ts';
 import type { PlainBatch } from '../../test/support/tables/owner.ts';
 import { startOrdering } from './pbft.ts';
 
@@ -49,16 +51,18 @@ const rootOver = (map: StateMap, rows: Rows): StateMap =>
  * Rows are in a Map, and nothing of them is written to a disk. Up to four replicas execute at once, from
  * one copy of the state before: sixteen copies would not fit into the memory.
  * @param edit - The rows that they begin with.
+ * @param keysRead - The keys of the existing rows that a transaction reads. The sandbox gets those in advance.
  */
 export async function startReplicas(
   seats: number,
   program: Uint8Array,
   edit: Uint8Array,
+  keysRead: (line: string) => readonly string[] = () => [],
 ): Promise<TableReplicas> {
   const scratch = temporaryFolder('replicas');
   const programPath = join(scratch, 'table.wasm');
   await writeFile(programPath, program);
-  const executor = await createExecutor({ readable: [scratch] });
+  const executor = await createExecutor({ readable: [scratch], tableReadable: [scratch] });
   const sandbox = { executor, programPath, signal: new AbortController().signal };
   const rows = new Map(
     linesOfBytes(edit).map((line) => [textAt(line), line.slice(textEnd(line, 1) + 1, -1)]),
@@ -66,11 +70,15 @@ export async function startReplicas(
   let map = rootOver(emptyMap, rows);
   mapRoot(map);
   const cores = semaphore(Math.min(4, availableParallelism()));
+  const isTransacting = exportsTransact(program);
   let roots: string[] = [];
   let ended = Promise.withResolvers<void>();
-  const run = exportsTransact(program) ? transactions : rounds;
+  const run = (batch: OrderedBatch): Promise<Rows> =>
+    isTransacting
+      ? transactions(rows, batch, keysRead, sandbox)
+      : driveTable(rounds(rows, batch), { blobs: new TableBlobs(), sandbox });
   const execute = async (batch: OrderedBatch): Promise<string> => {
-    const changed = await driveTable(run(rows, batch), { blobs: new TableBlobs(), sandbox });
+    const changed = await run(batch);
     const next = rootOver(map, changed);
     const root = hex(mapRoot(next));
     if (roots.push(root) < seats) return root;
@@ -110,29 +118,46 @@ export async function startReplicas(
   };
 }
 
-/** Runs each line as a transaction, with reads from memory. Returns the rows that they have changed. */
-function* transactions(stored: Rows, { lines, timeMs }: OrderedBatch): TableWork<Rows> {
+let lastGroupId = 0;
+
+/**
+ * Runs each line as a transaction. Returns the rows that they have changed.
+ *
+ * A round trip for each read would handicap the replicas. So the sandbox starts from an empty table, and gets
+ * exactly the rows that it needs, as if earlier orders had written them.
+ */
+async function transactions(
+  stored: Rows,
+  { lines, timeMs }: OrderedBatch,
+  keysRead: (line: string) => readonly string[],
+  { executor, programPath, signal }: Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>,
+): Promise<Rows> {
   const changed = new Map<string, string>();
-  const unsupported = (): never => {
-    throw new Error('the replicas read only single rows');
-  };
-  const rows: TransactRows = {
-    rows: (keys) => keys.map((key) => [changed.get(key) ?? stored.get(key) ?? 'null', 0]),
-    write: (changes) => {
-      for (const [key, value] of changes) changed.set(key, value);
-    },
-    range: unsupported,
-    pacedRange: unsupported,
-    load: unsupported,
+  const write = (changes: readonly RowWrite[]): void => {
+    for (const [key, value] of changes) changed.set(key, value);
   };
   const id = hex(nobody);
   const context = { table: id, writer: id, owners: [id], createdMs: 0, timeMs, separator: null };
   const limit = messageFuelMax * BigInt(sequenceLength);
   for (let first = 0; first < lines.length; first += sequenceLength) {
+    const own = lines.slice(first, first + sequenceLength);
+    const read = Array.from(
+      new Set(own.flatMap(keysRead)),
+      (key): RowWrite => [key, changed.get(key) ?? stored.get(key) ?? 'null'],
+    );
+    const group = {
+      filesId: 0,
+      segments: [],
+      buckets: new Uint8Array(0),
+      kernelPath: '',
+      groupId: ++lastGroupId,
+      changeCount: read.length,
+      changesFrom: () => read,
+    };
     const task = {
       context: JSON.stringify(context).slice(1, -1),
       separator: null,
-      lines: lines.slice(first, first + sequenceLength).map((line, at) => {
+      lines: own.map((line, at) => {
         const keyEnd = textEnd(line, 1);
         return `${line.slice(0, keyEnd)},${at + 1}${line.slice(keyEnd)}`;
       }),
@@ -140,9 +165,12 @@ function* transactions(stored: Rows, { lines, timeMs }: OrderedBatch): TableWork
       limit,
       spare: { fuel: limit, bytes: 2 ** 30 },
     };
-    const result = (yield { kind: 'transact', place: 0, task, rows }) as SequenceResult;
-    if (result.end !== 'done') throw new Error(`the transactions ended with ${result.end}`);
-    rows.write(result.changes);
+    const run = { programPath, task, rows: { write } as HostRows, explains: false, stored: group };
+    const outcome = await executor.transact!(run, signal);
+    if (outcome.kind === 'local') throw new Error(outcome.reason);
+    if (outcome.result.end !== 'done')
+      throw new Error(`the transactions ended with ${outcome.result.end}`);
+    write(outcome.result.changes);
   }
   return changed;
 }

@@ -222,6 +222,11 @@ export type BenchReplicas = Pick<BenchTable, 'check'> &
     readonly block: (length: number, signed: 'block' | 'each') => Promise<void>;
   };
 
+/** The accounts of a ledger's transfer. Its own row does not exist yet. */
+function accountsIn(line: string): readonly string[] {
+  return Array.from(line.matchAll(/"(?:from|to)":"(a\d+)"/g), ([, id]) => `account/${id}`);
+}
+
 /** The same table on PBFT replicas. They get the validators' addons. */
 export async function openBenchReplicas(shape: TableShape, seats = 4): Promise<BenchReplicas> {
   fastestSuite();
@@ -229,7 +234,7 @@ export async function openBenchReplicas(shape: TableShape, seats = 4): Promise<B
   // The replicas have no accounts, and pass zeros as the writer of every message.
   const { rows, next, check } = workloadOf(shape, new Array(keyCount).fill('0'.repeat(64)));
   const edit = bytesOfLines(Array.from(rows(), ({ key, value }) => JSON.stringify([key, value])));
-  const replicas = await startReplicas(seats, await buildExample(shape.name), edit);
+  const replicas = await startReplicas(seats, await buildExample(shape.name), edit, accountsIn);
   const line = (): string => {
     const { key, message } = next().message;
     return JSON.stringify([key, message]);

@@ -353,12 +353,24 @@ export type VersionFiles = {
   readonly buckets: Uint8Array;
 };
 
+/** What a sandbox needs to read the rows of a group by itself. */
+export type StoredGroup = VersionFiles & {
+  readonly kernelPath: string;
+  /** The same for all orders of one run of a group, and for no other. */
+  readonly groupId: number;
+  /** The changes of the group's earlier orders, which a sandbox asks for a few at a time. */
+  readonly changeCount: number;
+  readonly changesFrom: (index: number) => readonly RowWrite[];
+};
+
 /** The transactions of one order. With `explains`, the outcome has a note for each message that has run. */
 export type TransactRun = {
   readonly programPath: string;
   readonly task: SequenceTask;
   readonly rows: HostRows;
   readonly explains: boolean;
+  /** Only for an executor that `readsTables`. It then uses no function of `rows` but `write`. */
+  readonly stored?: StoredGroup;
 };
 
 /** What this computer saw of one transaction. It is not part of any result. */
@@ -478,6 +490,8 @@ export type Executor = {
   readonly runSharedLane?: (runs: readonly TurnRun[], signal: AbortSignal) => Promise<CallOutcome>;
   /** Calls `anw_transact` for each message of an order. */
   readonly transact?: (run: TransactRun, signal: AbortSignal) => Promise<TransactOutcome>;
+  /** Whether transactions run in sandboxes that can read the files of the node's tables. */
+  readonly readsTables?: () => boolean;
   readonly close: () => Promise<void>;
 };
 

@@ -1,38 +1,17 @@
 /** What every host of tables does for an order of transactions. */
 
-import type { Paced } from '../../protocol/pace.ts';
 import type { TableReply, TableRequest, TransactRequest } from '../../protocol/table/host.ts';
 import { LostSubtree } from '../../protocol/table/trie/view.ts';
-import { nextSlice, runInSlices } from '../base/async.ts';
+import { runInSlices } from '../base/async.ts';
 import type { Executor, HostRows, TransactOutcome } from '../base/interfaces.ts';
 import type { SandboxedProgram } from './program.ts';
-
-/**
- * Does optional work until a sandbox has replied, and none after that. It yields to the event loop at every
- * pause, because the sandbox may be waiting for an answer.
- * @throws what the work throws
- */
-export async function workUntil<T>(reply: Promise<T>, work: Paced<void> | null): Promise<T> {
-  if (work === null) return reply;
-  let isWaiting = true;
-  const advance = async (): Promise<T> => {
-    do await nextSlice();
-    while (isWaiting && !work.next().done);
-    return reply;
-  };
-  try {
-    return await Promise.race([reply, advance()]);
-  } finally {
-    isWaiting = false;
-  }
-}
 
 /**
  * @param answer - The host's usual reply to a request. It fetches the rows that are missing.
  * @throws what `answer` throws
  */
 export async function transactInSandbox(
-  { task, rows, prefetch }: TransactRequest,
+  { task, rows }: TransactRequest,
   {
     executor,
     programPath,
@@ -46,10 +25,6 @@ export async function transactInSandbox(
   if (executor.transact === undefined)
     return { kind: 'local', class: 'unavailable', reason: 'this sandbox cannot run transactions' };
   const failures: unknown[] = [];
-  let end = (): void => {};
-  const ended = new Promise<void>((resolve) => {
-    end = resolve;
-  });
   const hostRows: HostRows = {
     rows: (keys) => rows.rows(keys),
     range: (query, changes) => rows.range(query, changes),
@@ -60,9 +35,6 @@ export async function transactInSandbox(
         throw error;
       }),
     write: (changes) => rows.write(changes),
-    sample: (keys) => {
-      workUntil(ended, prefetch?.(keys) ?? null).catch((error) => failures.push(error));
-    },
     load: async (wanted) => {
       const work = rows.load(wanted);
       try {
@@ -75,7 +47,7 @@ export async function transactInSandbox(
     },
   };
   const run = { programPath, task, rows: hostRows, explains };
-  const outcome = await executor.transact(run, signal).finally(end);
+  const outcome = await executor.transact(run, signal);
   if (failures.length > 0) throw failures[0];
   return outcome;
 }

@@ -3,9 +3,9 @@ import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../execution/step.ts';
 import type { Paced } from '../pace.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
+import type { GroupRow } from './group-rows.ts';
 import { InvalidRow } from './row.ts';
 import type { StoredRange } from './transact/message.ts';
-import type { KeySample } from './transact/prefetch/look-ahead.ts';
 import type {
   RowChannel,
   RowFetch,
@@ -51,8 +51,6 @@ export type TransactRequest = {
   readonly place: number;
   readonly task: SequenceTask;
   readonly rows: TransactRows;
-  /** Optional work, which the host may do until it replies. It is there if the task wants a sample. */
-  readonly prefetch?: ((sample: KeySample) => Paced<void>) | null;
 };
 
 /** `load` fetches what earlier questions have lacked. The host answers its requests as usual. */
@@ -62,6 +60,8 @@ export type TransactRows = Pick<RowChannel, 'rows' | 'range'> & {
   /** Takes writes that the next range, or the result, would otherwise have to carry. */
   readonly write: (changes: readonly RowWrite[]) => void;
   readonly load: (wanted: RowFetch) => TableWork<void>;
+  /** For a sandbox that reads by itself: the group's starting version, and what earlier orders have changed. */
+  readonly group: { readonly view: TrieView; readonly changed: readonly GroupRow[] };
 };
 
 export type TableRequest =

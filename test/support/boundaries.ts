@@ -95,7 +95,7 @@ export const boundaries = {
   },
   sandbox: {
     builds: [nodeProcess('node/sandbox/executor/child.ts')],
-    allowed: [...protocol, 'node/sandbox/executor/', 'node/base/cache/'],
+    allowed: [...protocol, 'node/sandbox/executor/', 'node/sandbox/trie/', 'node/base/cache/'],
     except: [...notForVerifying, ...within('protocol/', 'attest consensus ledger receipt')],
     packages: ['@noble/hashes', 'cborg'],
     linesMax: budgets.lines.sandbox,

@@ -1,4 +1,4 @@
-/** Reads programs and items in the sandbox process. */
+/** Reads programs, items and the files of tables in the sandbox process. */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { itemBytesMax } from '../../../protocol/params.ts';
 import { type CallResult, HostFailure } from './instance.ts';
@@ -61,6 +61,11 @@ function sharedFile(path: string): SharedFile {
 export function closeShared(): void {
   for (const { file } of shared.values()) closeSync(file);
   shared.clear();
+}
+
+/** Fills `target` from a file that stays open until the end of the task. */
+export function readShared(path: string, start: number, target: Uint8Array): void {
+  readAt(sharedFile(path).file, path, start, target);
 }
 
 function readPart(path: string, start: number, target: Uint8Array): void {

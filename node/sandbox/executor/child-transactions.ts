@@ -7,6 +7,7 @@ import { nativeVerifier } from './native-verifier.ts';
 import { installSignatureVerifier } from './read-import.ts';
 import { sentWriteCountMax } from './row-channel.ts';
 import type { TaskHost } from './run-task.ts';
+import { storedRows } from './stored-rows.ts';
 import type { TaskResult, TransactTask } from './task.ts';
 import { runTransactTask } from './transactions.ts';
 
@@ -40,17 +41,19 @@ const parentRows: RowChannel = {
   rows: (keys) => askParent(['rows', keys]),
   range: ({ prefix, from, limit }, changes) =>
     askParent(['range', [prefix, from, limit], sendExcess(changes, sentWriteCountMax)]),
-  sample: (keys) => askParent(['sample', keys]),
   wait: () => awaitRows({ isNeeded: true }),
 };
 
 /** @throws errors that `localFailure` converts */
 export function runInChild(task: TransactTask, { programAt, step }: TaskHost): TaskResult {
-  const run = runTransactTask(task, programAt(task.programPath), parentRows, step);
+  const stored = task.stored && storedRows(task.stored, task.task.separator, step);
+  const run = runTransactTask(task, programAt(task.programPath), stored ?? parentRows, step);
   let next = run.next();
   for (; !next.done; next = run.next()) awaitRows(next.value);
   const ended = next.value;
-  if (ended.kind !== 'transacted' || ended.result.end !== 'done') return ended;
-  const changes = sendExcess(ended.result.changes, resultWriteCountMax, step);
-  return { ...ended, result: { ...ended.result, changes } };
+  if (ended.kind !== 'transacted') return ended;
+  const result = stored?.complete(ended.result) ?? ended.result;
+  if (result.end !== 'done') return ended;
+  const changes = sendExcess(result.changes, resultWriteCountMax, step);
+  return { ...ended, result: { ...result, changes } };
 }

@@ -53,7 +53,14 @@ export function executorCalls(
 ): Required<
   Omit<
     Executor,
-    'width' | 'runSubtask' | 'runSubtasks' | 'runTurn' | 'runSharedLane' | 'transact' | 'close'
+    | 'width'
+    | 'runSubtask'
+    | 'runSubtasks'
+    | 'runTurn'
+    | 'runSharedLane'
+    | 'transact'
+    | 'readsTables'
+    | 'close'
   >
 > {
   const sourceOf = (item: ItemSource): string | bigint => {
@@ -108,7 +115,7 @@ function isAnswer(task: Task, result: TaskResult): boolean {
       );
     case 'transact':
       if (result.kind !== 'transacted') return false;
-      checkSequenceResult(task.task, result.result);
+      checkSequenceResult(task.task, result.result, task.stored !== undefined);
       return isListOf(result.notes, task.explains ? task.task.lines.length : 0, isNote);
     case 'subtasks':
       break;

@@ -63,6 +63,11 @@ export type ExecutorOptions = {
   readonly children?: number;
   /** Directories that hold programs and items; they must exist. Children can read nothing else. */
   readonly readable: readonly string[];
+  /**
+   * If set, transactions run in children of their own, which can read these paths instead. Those children
+   * start with the first transaction.
+   */
+  readonly tableReadable?: readonly string[];
   /** A child is replaced after this many tasks, or once it uses more than this much memory. */
   readonly recycleTaskCount?: number;
   readonly recycleBytes?: number;
@@ -140,9 +145,17 @@ function commandFor(
  * `EXECUTOR_ENGINE` if its engine disagrees with the specification or is slower than its guard allows.
  */
 export async function createExecutor(options: ExecutorOptions): Promise<ChildPool> {
-  const command = commandFor(await probeHardening(), options.readable, await childEntry());
+  const hardening = await probeHardening();
+  const entry = await childEntry();
   const places = options.children ?? availableParallelism();
-  const { submit, crew, close } = openPool(command, places, options);
+  const commands = [options.readable, options.tableReadable].flatMap((readable) =>
+    readable === undefined ? [] : commandFor(hardening, readable, entry),
+  );
+  const pools = commands.map((command) => openPool(command, places, options));
+  const { submit, crew } = pools[0]!;
+  const close = async (): Promise<void> => {
+    await Promise.all(pools.map((pool) => pool.close()));
+  };
   const { guard = wallGuardMs } = options;
   const never = new AbortController().signal;
   try {
@@ -192,17 +205,18 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     const programPath = absolute(run.programPath);
     const timeout: TaskTimeout = { wallMs: guard(run.task.fuel) + rowWaitMs, each: 'step' };
     const task: Task = { ...run, kind: 'transact', programPath };
-    return transactOutcome(await submit(task, timeout, signal, programPath));
+    return transactOutcome(await pools.at(-1)!.submit(task, timeout, signal, programPath));
   };
   return {
     width: () => places,
     transact,
+    readsTables: () => options.tableReadable !== undefined,
     runTurn: (run, signal) => runTurns([run], false, signal),
     runSharedLane: (runs, signal) => runTurns(runs, true, signal),
     runSubtasks,
     runSubtask: async (run, signal) => (await runSubtasks([run], signal))[0]!,
     ...executorCalls(call, absolute),
-    pids: () => [...crew.members].map(({ process: { pid } }) => pid),
+    pids: () => pools.flatMap((pool) => [...pool.crew.members].map(({ process: { pid } }) => pid)),
     close,
   };
 }

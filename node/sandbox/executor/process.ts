@@ -5,10 +5,11 @@ import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { immediate } from '../../base/async.ts';
+import type { StoredGroup } from '../../base/interfaces.ts';
 import { type Answerer, serveQuestions } from './channel.ts';
 import { entryAnswerer } from './entry-channel.ts';
 import { answers } from './outcome.ts';
-import { rowAnswerer } from './row-channel.ts';
+import { changeAnswerer, rowAnswerer } from './row-channel.ts';
 import type { ChildCommand } from './sandbox.ts';
 import {
   type ChildMessage,
@@ -18,6 +19,7 @@ import {
   type Task,
   type TaskResult,
   type TaskTimeout,
+  type TransactTask,
 } from './task.ts';
 
 /** Milliseconds that a child may take to start on a busy computer. */
@@ -224,7 +226,9 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
 
 function answererOf(task: Task): Answerer | null {
   if (task.kind === 'machine') return entryAnswerer(task.entry!);
-  return task.kind === 'transact' ? rowAnswerer(task.task, task.rows!) : null;
+  if (task.kind !== 'transact') return null;
+  const { rows, stored } = task;
+  return stored ? changeAnswerer(stored as StoredGroup, rows!) : rowAnswerer(task.task, rows!);
 }
 
 /** An idle child must not keep its parent alive. The child exits when the channel closes. */
@@ -249,7 +253,7 @@ async function send(
   };
   const { task } = whole;
   if (task.kind === 'machine') return post({ ...whole, task: { ...task, entry: null } });
-  if (task.kind === 'transact') return post({ ...whole, task: { ...task, rows: null } });
+  if (task.kind === 'transact') return post({ ...whole, task: withoutFunctions(task) });
   if (task.kind !== 'subtasks') return post(whole);
   const { items } = task;
   for (let first = 0; first < items.length; first += partItemCount) {
@@ -259,6 +263,12 @@ async function send(
     post({ kind: 'items', part: packItems(part, resolve) });
   }
   post({ ...whole, task: { ...task, items: [] } });
+}
+
+function withoutFunctions({ stored, ...task }: TransactTask): TransactTask {
+  if (stored === undefined) return { ...task, rows: null };
+  const { changesFrom: _, ...sent } = stored;
+  return { ...task, rows: null, stored: sent };
 }
 
 /** Caps the times that a child reports, which include halts because the child cannot detect them. */

@@ -1,29 +1,24 @@
 /** Answers a sandbox process's questions about a table's rows, and checks what it sends. Web pages import this too. */
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
-import { isKey, keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
+import { keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
 import {
   keyBytes,
   rangeCost,
   rangeQueryOf,
   rowCost,
 } from '../../../protocol/table/transact/message.ts';
-import {
-  type KeySample,
-  lookAheadCount,
-  sampledKeyCountMax,
-} from '../../../protocol/table/transact/prefetch/look-ahead.ts';
 import type {
   RowWrite,
   SequenceResult,
   SequenceTask,
 } from '../../../protocol/table/transact/sequence.ts';
-import type { HostRows } from '../../base/interfaces.ts';
+import type { HostRows, StoredGroup } from '../../base/interfaces.ts';
 import type { Answerer } from './channel.ts';
 
 /** Parsed JSON can take 60 times its length in memory, so a question carries only this many writes. */
 export const sentWriteCountMax = 16;
-/** Enough for those writes, and for the keys of one guess, even if they consist of escapes. */
-const questionLengthMax = 1024 * 1024;
+/** Enough for those writes and the values before them, even if they consist of escapes. */
+const questionLengthMax = 2 * 1024 * 1024;
 
 function check(isSound: boolean): asserts isSound {
   if (!isSound) throw new Error('the sandbox process has sent something invalid');
@@ -37,54 +32,68 @@ function checkLine(text: unknown, bytesMax: number): number {
   return bytes;
 }
 
-/** Returns the bytes that an honest child has counted for these writes, at least. */
-function checkWrites(changes: readonly RowWrite[], bytesMax: number): number {
+/**
+ * Returns the bytes that an honest child has counted for these writes, at least.
+ * @param hasRead - Whether the child reads by itself, so that each write must say what it has read.
+ */
+function checkWrites(changes: readonly RowWrite[], bytesMax: number, hasRead: boolean): number {
   check(Array.isArray(changes));
   let bytes = 0;
-  for (const [key, value] of changes) {
+  for (const [key, value, before] of changes) {
     bytes += keyBytes + keyText(key).length + checkLine(value, rowValueBytesMax);
+    if (hasRead) {
+      check(Array.isArray(before) && before.length === 2 && Number.isSafeInteger(before[1]));
+      bytes += checkLine(before[0], rowValueBytesMax);
+    } else check(before === undefined);
     check(bytes <= bytesMax);
   }
   return bytes;
 }
 
-function checkedSample(sample: unknown): KeySample {
-  check(Array.isArray(sample) && sample.length === 2);
-  for (const keys of sample)
-    check(Array.isArray(keys) && keys.length <= sampledKeyCountMax && keys.every(isKey));
-  return [sample[0], sample[1]];
+/** For a child that reads the table's files. It asks only for the earlier orders' changes, and sends its own. */
+export function changeAnswerer(
+  { changeCount, changesFrom }: StoredGroup,
+  rows: Pick<HostRows, 'write'>,
+): Answerer {
+  let bytesLeft: number = largeOrderLimits.rowBytes;
+  let unsent = 0;
+  return {
+    lengthMax: questionLengthMax,
+    answer: (question) => {
+      const [kind, index, changes] = question as [string, number, RowWrite[]];
+      if (kind === 'changes') {
+        check(Number.isInteger(index) && index >= unsent && index < changeCount);
+        const found = changesFrom(index);
+        unsent = index + found.length;
+        return found;
+      }
+      check(kind === 'writes' && changes.length <= sentWriteCountMax);
+      bytesLeft -= checkWrites(changes, bytesLeft, true);
+      return rows.write(changes);
+    },
+  };
 }
 
 /** The parent keeps all rows that the child reads and writes, so it counts their bytes too. */
-export function rowAnswerer(
-  { separator, spare, wantsSample = false }: SequenceTask,
-  rows: HostRows,
-): Answerer {
-  // A written key counts twice here, and so does a spare byte that a guess and a scout both use. The rest
-  // covers the answers with which an honest child exceeds its allowances.
-  let bytesLeft = 3 * largeOrderLimits.rowBytes + 2 * Math.max(spare.bytes, 0);
-  let isSampleDue = wantsSample;
+export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows): Answerer {
+  // A written key counts twice here. The rest covers the answers with which an honest child exceeds its
+  // allowances.
+  let bytesLeft = 3 * largeOrderLimits.rowBytes + Math.max(spare.bytes, 0);
   return {
     lengthMax: questionLengthMax,
     answer: async (question) => {
       const [kind, asked, changes] = question as [string, string[], RowWrite[]];
       check(bytesLeft >= 0);
       if (kind === 'load') return rows.load({ isNeeded: Boolean(asked) });
-      if (kind === 'sample') {
-        check(isSampleDue);
-        isSampleDue = false;
-        return rows.sample?.(checkedSample(asked));
-      }
       if (kind === 'rows') {
-        check(asked.length <= 1 + lookAheadCount);
-        asked.forEach(keyText);
-        const found = rows.rows(asked);
-        for (const [at, row] of found.entries())
-          if (row) bytesLeft -= rowCost(asked[at]!, row).bytes;
-        return found;
+        check(Array.isArray(asked) && asked.length === 1);
+        keyText(asked[0]!);
+        const [row = null] = rows.rows(asked);
+        if (row !== null) bytesLeft -= rowCost(asked[0]!, row).bytes;
+        return [row];
       }
       check((kind === 'writes' || kind === 'range') && changes.length <= sentWriteCountMax);
-      bytesLeft -= checkWrites(changes, bytesLeft);
+      bytesLeft -= checkWrites(changes, bytesLeft, false);
       if (kind === 'writes') return rows.write(changes);
       const query = rangeQueryOf(asked, separator);
       const range = await rows.rangeInSlices(query, changes);
@@ -95,7 +104,11 @@ export function rowAnswerer(
 }
 
 /** A compromised child can lie about a result, but must not make the host store or encode something invalid. @throws */
-export function checkSequenceResult(task: SequenceTask, result: SequenceResult): void {
+export function checkSequenceResult(
+  task: SequenceTask,
+  result: SequenceResult,
+  hasRead: boolean,
+): void {
   if (result.end === 'no-entry') return;
   const { spare } = result;
   check(typeof spare.fuel === 'bigint' && spare.fuel <= task.spare.fuel);
@@ -108,5 +121,5 @@ export function checkSequenceResult(task: SequenceTask, result: SequenceResult):
   check(Number.isInteger(used.bytes) && used.bytes >= 0 && used.bytes <= rowBytes);
   let bytesLeft: number = outcomeBytes;
   for (const outcome of outcomes) bytesLeft -= checkLine(outcome, bytesLeft - 1) + 1;
-  checkWrites(changes, used.bytes);
+  checkWrites(changes, used.bytes, hasRead);
 }

@@ -9,6 +9,7 @@ import type {
   HostRows,
   ItemSource,
   LocalFailureClass,
+  StoredGroup,
   SubtaskOutcome,
   TransactOutcome,
   TransactRun,
@@ -54,10 +55,12 @@ export type MachineTask = {
 };
 
 /** The transactions of one order. */
-export type TransactTask = Omit<TransactRun, 'rows'> & {
+export type TransactTask = Omit<TransactRun, 'rows' | 'stored'> & {
   readonly kind: 'transact';
   /** Null in the child, which asks its parent instead (`row-channel.ts`). */
   readonly rows: HostRows | null;
+  /** The child does not get `changesFrom` either. */
+  readonly stored?: Omit<StoredGroup, 'changesFrom'> & Partial<StoredGroup>;
 };
 
 /** A task that produces one value. */

@@ -82,9 +82,7 @@ export function threadExecutor(): FiledExecutor {
       await installVerifier();
       hasVerifier = true;
     }
-    // The host shares this thread, so it could not use a sample while the messages run.
-    const { sample: _, ...channel } = rows;
-    const work = runTransactTask(run, host.programAt(programPath), channel, host.step);
+    const work = runTransactTask(run, host.programAt(programPath), rows, host.step);
     for (let next = work.next(); ; next = work.next()) {
       if (next.done) return next.value;
       if (!(await rows.load(next.value)))

@@ -53,7 +53,7 @@ import { withRelays } from '../network/requests/relay.ts';
 import { targetOf } from '../network/requests/route.ts';
 import type { HistoryOptions } from '../runtime/history.ts';
 import type { Membership } from '../runtime/members.ts';
-import { blobDirectoryOf, startNode } from '../runtime/node.ts';
+import { blobDirectoryOf, startNode, tableReadableOf } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { SnapshotHost } from '../runtime/snapshots/catch-up.ts';
 import { membershipOf, watchServedPeers } from './closed-network.ts';
@@ -172,7 +172,10 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   const scratch = await mkdtemp(join(paths.scratch, 'run-'));
   opened.add('the scratch folder', () => rm(scratch, { recursive: true, force: true }));
   const stores = await allowedStores(config.stores ?? [], paths.data);
-  const pool = await createExecutor({ readable: [blobs, scratch] });
+  const pool = await createExecutor({
+    readable: [blobs, scratch],
+    tableReadable: await tableReadableOf(paths.data),
+  });
   const executor = withStores(pool, { stores, scratch });
   opened.add('the sandbox', () => executor.close());
   await logHostFindings(log);

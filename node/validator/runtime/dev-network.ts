@@ -20,7 +20,13 @@ import { type ChildPool, createExecutor } from '../../sandbox/executor/pool.ts';
 import { memoryNetworks } from '../network/memory.ts';
 import type { Libp2pNetwork } from '../network/network.ts';
 import { installHashes } from './hashes.ts';
-import { type AnwansiNode, blobDirectoryOf, type NodeOptions, startNode } from './node.ts';
+import {
+  type AnwansiNode,
+  blobDirectoryOf,
+  type NodeOptions,
+  startNode,
+  tableReadableOf,
+} from './node.ts';
 import { parametersFor } from './parameters.ts';
 import type { FaultName } from './simulated-faults.ts';
 
@@ -95,7 +101,10 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   const readable = [scratch, ...directories.map(blobDirectoryOf)];
   for (const directory of readable) await makeFolder(directory);
   const { stores = [] } = options;
-  const pool = await createExecutor({ readable: [...readable, ...options.readable] });
+  const pool = await createExecutor({
+    readable: [...readable, ...options.readable],
+    tableReadable: (await Promise.all(directories.map(tableReadableOf))).flat(),
+  });
   const executor = withStores(pool, { stores, scratch });
   const nodes: AnwansiNode[] = [];
   const stop = async (): Promise<void> => {

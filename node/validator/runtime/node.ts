@@ -99,7 +99,7 @@ import { noteActivity } from './stats/seat-activity.ts';
 import { answerSync, askPeers, type RequestEffect } from './sync.ts';
 
 export type { AnwansiNode, NodeEvent } from './node-interface.ts';
-export { blobDirectoryOf, type NodeOptions } from './resources.ts';
+export { blobDirectoryOf, type NodeOptions, tableReadableOf } from './resources.ts';
 
 /** Intervals in milliseconds for repeating announcements, requests and votes. */
 const intervals = { repeatMs: 1_000, retryMs: 200, standstillMs: 3_000 };

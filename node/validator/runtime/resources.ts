@@ -16,8 +16,10 @@ import { programBytesMax } from '../../../protocol/params.ts';
 import type { Duty, Notice } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import { nativeSuite, rememberingSuite } from '../../base/crypto.ts';
+import { makeFolder } from '../../base/folders.ts';
 import type { Executor, Network, Store, StoreChange } from '../../base/interfaces.ts';
 import type { StoreAccess } from '../../object-store/allowed.ts';
+import { kernelPath } from '../../sandbox/trie/kernel.ts';
 import type { Fleet } from '../fleet/fleet.ts';
 import { type BlobFetch, fetchBlob } from '../network/fetch/blob-fetch.ts';
 import { peersFrom } from '../network/fetch/peer-choice.ts';
@@ -132,6 +134,13 @@ const embeddedUploadShare = 0.95;
 /** Directory of a node's blobs, which the executor must be able to read. */
 export function blobDirectoryOf(directory: string): string {
   return join(directory, 'blobs');
+}
+
+/** Creates the folders that the sandboxes of tables must be able to read, and returns all such paths. */
+export async function tableReadableOf(directory: string): Promise<readonly string[]> {
+  const folders = [blobDirectoryOf(directory), join(directory, 'tables', 'tries')];
+  for (const folder of folders) await makeFolder(folder);
+  return [...folders, kernelPath];
 }
 
 /** The parts of a node. */

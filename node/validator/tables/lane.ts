@@ -31,6 +31,7 @@ import { taskOutcome } from '../runtime/machines/turns.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import type { Keepings } from './keeping.ts';
 import { type LeaseReason, type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
+import { storedTransactions } from './stored-transactions.ts';
 import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
 import type { TrieKeeper } from './trie/keeper.ts';
 import { updateBuckets } from './trie/store/versions.ts';
@@ -242,6 +243,7 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
   const reader = keeping.laneReader(task, duty, limits);
   const read = blobReader(parts.supply, reader.read, task, limits);
   const writer = blobWriter(parts, table, { runMs, isVote: task.kind === 'group' }, signal);
+  const transactStored = storedTransactions(executor, signal);
   let hasPages = false;
   const openTrie = async ({ root, queries, hints = [], view: known }: TrieRequest) => {
     const open = (asked: typeof queries) =>
@@ -284,7 +286,9 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
       }
       case 'transact': {
         const sandbox = { executor, programPath: parts.programPath!, signal };
-        const outcome = await transactInSandbox(request, sandbox, answer);
+        const outcome =
+          (await transactStored(request, sandbox.programPath)) ??
+          (await transactInSandbox(request, sandbox, answer));
         if (outcome.kind === 'local') throw new Abstention(outcome.class);
         return outcome.result;
       }

@@ -7,8 +7,8 @@
  * A call waits for each read, so the messages of an order run next to their program, in the sandbox:
  *
  * - `message.ts` runs one message and prices it, and `sequence.ts` runs those of an order in turn.
- * - `prefetch/` finds the rows that later messages need, and those of the next order while the sandbox runs.
- * - `rows.ts` stays with the host, and answers the sandbox's questions from the trie.
+ * - `rows.ts` answers their reads from the trie. It runs in the sandbox too if that can read the table's files.
+ * - `scout.ts` finds the rows that later messages need, for a host that has to fetch them.
  * - `signatures.ts` has the request that checks a signature, and decides which encodings are valid.
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
@@ -23,38 +23,23 @@ import type { GroupRow } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, largeOrderLimits } from '../limits.ts';
 import { encodeLines } from '../lines.ts';
-import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
-import { keyBytes, type TransactCost } from './message.ts';
+import { numberedLines } from '../messages.ts';
+import type { TrieOverlay } from '../trie/overlay.ts';
+import type { TransactCost } from './message.ts';
 import { hashOutcomes, isApplied } from './outcomes.ts';
-import { type KeySample, sharedPatterns } from './prefetch/look-ahead.ts';
-import { OrderPrefetcher } from './prefetch/prefetch.ts';
 import { OrderRows, type RowsOfGroup } from './rows.ts';
-import type { PrefetchedRow, SequenceResult } from './sequence.ts';
+import type { SequenceResult } from './sequence.ts';
 
-/** What the host may spend in one group on finding rows early. No result depends on it. */
+/** What the host may spend in one group on scouting. No result depends on it. */
 const lookAheadMax: TransactCost = { fuel: 2n ** 35n, bytes: 32 * 1024 * 1024 };
 const hintBytesMax = 64 * 1024 * 1024;
-/** A task is encoded without a pause, so its rows have at most this many characters. */
-const prefetchedLengthMax = 1024 * 1024;
-
-/** The present values of as many rows as fit into a task. */
-function rowsForTask(rows: Iterable<TrieRow>): readonly PrefetchedRow[] {
-  const fitting: PrefetchedRow[] = [];
-  let length = 0;
-  for (const { key, value, depth } of rows) {
-    length += keyBytes + key.length + value.length;
-    if (length > prefetchedLengthMax) break;
-    fitting.push([key, value, depth]);
-  }
-  return fitting;
-}
 
 /** `done` is null if the order has exceeded its limits. */
 export type TransactedOrder = {
   readonly used: TransactCost;
   readonly messages: number;
   readonly done: {
-    readonly values: Map<GroupRow, string>;
+    readonly values: ReadonlyMap<GroupRow, string>;
     readonly outcomes: Uint8Array;
     readonly root: Uint8Array;
     readonly refused: number;
@@ -65,11 +50,9 @@ export type TransactedOrder = {
 export class GroupTransactions {
   readonly #terms: TransactionTerms;
   readonly #rows: RowsOfGroup;
-  readonly #prefetcher: OrderPrefetcher;
   #spare = lookAheadMax;
 
-  constructor(terms: TransactionTerms, orders: readonly TableOrder[], overlay: TrieOverlay) {
-    this.#prefetcher = new OrderPrefetcher(orders, overlay);
+  constructor(terms: TransactionTerms, overlay: TrieOverlay) {
     this.#terms = terms;
     this.#rows = { overlay, hintBytes: hintBytesMax };
   }
@@ -85,7 +68,7 @@ export class GroupTransactions {
     const { table, owners, createdMs, timeMs, rules } = this.#terms;
     const { overlay } = this.#rows;
     const { separator } = overlay.view;
-    const { lines, rows: prefetched } = yield* this.#prefetcher.take(place);
+    const lines = yield* numberedLines(order.lines);
     const messages = lines.length;
     const exceeded = (): TransactedOrder => {
       mark('Z137');
@@ -102,9 +85,6 @@ export class GroupTransactions {
       separator,
       ...(rules !== null && { rules }),
     };
-    const prefetch = this.#prefetcher.canPrepare(place + 1)
-      ? (sample: KeySample) => this.#prefetcher.prepare(place + 1, sharedPatterns(sample, lines))
-      : null;
     const task = {
       context: JSON.stringify(context).slice(1, -1),
       separator,
@@ -113,11 +93,9 @@ export class GroupTransactions {
       fuel: order.fuel,
       limit,
       spare: this.#spare,
-      prefetched: rowsForTask(prefetched),
-      wantsSample: prefetch !== null,
     };
     const rows = new OrderRows(this.#rows);
-    const result = (yield { kind: 'transact', place, task, rows, prefetch }) as SequenceResult;
+    const result = (yield { kind: 'transact', place, task, rows }) as SequenceResult;
     if (result.end === 'no-entry') throw new TableFault(tableFailure('TABLE_NO_TRANSACT'));
     this.#spare = result.spare;
     if (result.end === 'exceeded') return exceeded();

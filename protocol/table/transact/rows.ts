@@ -1,26 +1,20 @@
-/** The host's side of an order of transactions: answers the sandbox from the trie, without waiting. */
+/** Answers the reads of an order of transactions from the trie, without waiting. */
 import { assert } from '../../assert.ts';
-import { mapPaced, type Paced, unpaced } from '../../pace.ts';
-import type { GroupRow } from '../group-rows.ts';
+import { isDue, type Paced, pause, unpaced } from '../../pace.ts';
 import type { TableWork, TransactRows } from '../host.ts';
-import type { TrieNode } from '../trie/node.ts';
 import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
+import { ChangedPartitions } from '../trie/partitions.ts';
 import { rangeSpan } from '../trie/path.ts';
 import {
   grains,
+  levelWork,
   type NodeOpener,
   pathQuery,
   selectPaced,
   spanQuery,
   type TrieQuery,
 } from '../trie/view.ts';
-import {
-  type RangeQuery,
-  rowCost,
-  type StoredRange,
-  type StoredRow,
-  transactLimits,
-} from './message.ts';
+import { type RangeQuery, type StoredRange, type StoredRow, transactLimits } from './message.ts';
 import type { RowFetch, RowWrite } from './sequence.ts';
 
 /** `hintBytes` is what the group may still fetch of rows that no message needs yet. */
@@ -31,44 +25,40 @@ const hintedRowCountMax = 4_096;
 const nodeBytes = 64;
 /** A range fetches this many rows at a time, because its limit allows 32 times the bytes that it pays for. */
 const rangeFetchRowCount = 256;
-/** An answer leaves out further guesses once its rows cost this much: about 200 typical rows, or 3 of the deepest. */
-const answerFuelMax = 2n ** 25n;
 
 export class OrderRows implements TransactRows {
   readonly #group: RowsOfGroup;
   /** The order's writes that the sandbox has sent: since the last range, and before it. */
   readonly #newer: RowWrite[] = [];
   readonly #values = new Map<TrieRow, string>();
-  /** The trie with those writes, once a range has needed it. */
-  #top: TrieNode | null | undefined;
+  readonly #partitions: ChangedPartitions;
   /** What the last question lacked, and what all questions have lacked since the last fetch. */
   #needed: readonly TrieQuery[] = [];
   #lacking: TrieQuery[] = [];
   #lackingRowCount = 0;
 
   constructor(group: RowsOfGroup) {
+    const { view, partitions } = group.overlay;
     this.#group = group;
+    this.#partitions = new ChangedPartitions(view, partitions);
+  }
+
+  get group(): TransactRows['group'] {
+    return this.#group.overlay;
   }
 
   /** The sandbox keeps the rows that the order has written, so it never asks for one of them. */
   rows(keys: readonly string[]): readonly (StoredRow | null)[] {
     const { overlay } = this.#group;
     this.#needed = [];
-    const found: (StoredRow | null)[] = [];
-    let fuel = 0n;
-    for (const key of keys) {
-      if (fuel >= answerFuelMax) break;
+    return keys.map((key) => {
       const row = overlay.rowAtHand(key);
-      const stored: StoredRow | null = row && [row.value, row.depth];
-      if (stored !== null) fuel += rowCost(key, stored).fuel;
-      else {
-        const query = pathQuery(overlay.view.pathOf(key));
-        if (found.length === 0) this.#needed = [query];
-        this.#noteLack(query);
-      }
-      found.push(stored);
-    }
-    return found;
+      if (row !== null) return [row.value, row.depth];
+      const query = pathQuery(overlay.view.pathOf(key));
+      this.#needed = [...this.#needed, query];
+      this.#noteLack(query);
+      return null;
+    });
   }
 
   write(changes: readonly RowWrite[]): void {
@@ -84,8 +74,9 @@ export class OrderRows implements TransactRows {
     changes: readonly RowWrite[],
   ): Paced<StoredRange | null> {
     const { view } = this.#group.overlay;
-    const top = yield* this.#topAfter(changes);
+    yield* this.valuesAtHandAfter(changes);
     const span = rangeSpan(prefix, from, view.separator);
+    const top = yield* this.#partitions.trieFor(span.from);
     let bytes = 0;
     let hasGaps = false;
     const { pieces } = yield* selectPaced(top, spanQuery(grains.rows, span, limit), (node) => {
@@ -138,28 +129,22 @@ export class OrderRows implements TransactRows {
   }
 
   /** All of the order's writes, given those that no question has carried. */
-  *valuesAfter(changes: readonly RowWrite[]): TableWork<Map<GroupRow, string>> {
-    const all = this.#newer.splice(0).concat(changes);
-    yield* this.#group.overlay.load(all.map(([key]) => key));
-    yield* this.#note(all);
-    return this.#values;
+  *valuesAfter(changes: readonly RowWrite[]): TableWork<ReadonlyMap<TrieRow, string>> {
+    const unread = this.#newer.concat(changes).filter(([, , before]) => before === undefined);
+    yield* this.#group.overlay.load(unread.map(([key]) => key));
+    return yield* this.valuesAtHandAfter(changes);
   }
 
-  #note(changes: readonly RowWrite[]): Paced<(readonly [TrieRow, string])[]> {
-    return mapPaced(changes, ([key, value]) => {
-      const row = this.#group.overlay.rowAtHand(key);
+  /** The same for writes whose rows are known to be at hand. */
+  *valuesAtHandAfter(changes: readonly RowWrite[]): Paced<ReadonlyMap<TrieRow, string>> {
+    const { overlay } = this.#group;
+    for (const [key, value, before] of this.#newer.splice(0).concat(changes)) {
+      const row = before === undefined ? overlay.rowAtHand(key) : overlay.rowReadAs(key, ...before);
       assert(row !== null, 'a row is read before it is written');
       this.#values.set(row, value);
-      return [row, value] as const;
-    });
-  }
-
-  /** Deleted rows leave the trie, so a range never has to pass over them. */
-  *#topAfter(changes: readonly RowWrite[]): Paced<TrieNode | null> {
-    const { overlay } = this.#group;
-    const before = this.#top === undefined ? yield* overlay.present() : this.#top;
-    const values = yield* this.#note(this.#newer.splice(0).concat(changes));
-    this.#top = yield* overlay.withValues(before, values);
-    return this.#top;
+      this.#partitions.set(row, value);
+      if (isDue(levelWork)) yield pause;
+    }
+    return this.#values;
   }
 }

@@ -8,21 +8,13 @@ import {
   type MessageRows,
   type MessageRun,
   type RangeQuery,
-  rowCost,
   runMessage,
   type StoredRange,
   type StoredRow,
   type TransactCall,
   type TransactCost,
 } from './message.ts';
-import {
-  KeyGuesser,
-  type KeySample,
-  lookAheadCount,
-  Scout,
-  type ScoutingRun,
-  sampledKeyCountMax,
-} from './prefetch/look-ahead.ts';
+import { Scout, type ScoutingRun } from './scout.ts';
 
 export type SequenceTask = {
   /** The fields that the inputs of all messages share, as JSON without braces. */
@@ -35,18 +27,12 @@ export type SequenceTask = {
   /** The fuel limits of each message, and of the order. */
   readonly fuel: bigint;
   readonly limit: bigint;
-  /** What may still be spent on finding rows early. */
+  /** What may still be spent on scouting. */
   readonly spare: TransactCost;
-  /** Rows that the messages will probably read, as the earlier orders have left them. */
-  readonly prefetched?: readonly PrefetchedRow[];
-  /** Whether the host can use a sample of keys to prefetch the rows of the next order. */
-  readonly wantsSample?: boolean;
 };
 
-export type PrefetchedRow = readonly [key: string, ...row: StoredRow];
-
-/** A key, and its new value as JSON. */
-export type RowWrite = readonly [key: string, value: string];
+/** A key, and its new value as JSON. A sandbox that has read the row by itself adds what it has read. */
+export type RowWrite = readonly [key: string, value: string, before?: StoredRow];
 
 export type SequenceResult =
   | { readonly end: 'no-entry' }
@@ -62,14 +48,11 @@ export type SequenceResult =
 
 /** How the sandbox reaches the host's rows. An answer is null if the host must first fetch something. */
 export type RowChannel = {
-  /** The keys after the first are guesses, and the answer may end before the last of them. */
   readonly rows: (keys: readonly string[]) => readonly (StoredRow | null)[];
   /** @param changes - The order's writes since the last such question. */
   readonly range: (query: RangeQuery, changes: readonly RowWrite[]) => StoredRange | null;
   /** Blocks until the host has fetched what the last question needs. Without it, the message runs again. */
   readonly wait?: () => void;
-  /** Called at most once. Only a host that can work while the messages run has it. */
-  readonly sample?: (keys: KeySample) => void;
 };
 
 /** Asks the host to fetch what it could not answer. That may fail, unless the last question `isNeeded`. */
@@ -85,51 +68,27 @@ class RowsMissing extends Error {}
 const missingRow: StoredRow = ['null', 64];
 const missingRange: StoredRange = { lines: [], depth: 128 };
 
-/** Nobody pays for a wrong guess. An order may guess this many rows for each of its first lines, and for each paid read. */
-const guessesPer = { line: 8, read: 4 } as const;
-
-/** A deep or long row counts as several. */
-function rowCountOf(row: StoredRow | null): number {
-  return row === null ? 1 : 1 + (row[1] >> 5) + (row[0].length >> 12);
-}
-
 class Sequence {
   /** The number of times that a message has had to wait for rows. */
   waitCount = 0;
   spare: TransactCost;
-  readonly sample: readonly [string[], string[]] = [[], []];
   readonly #task: SequenceTask;
   readonly #channel: RowChannel;
   readonly #call: SequenceCall;
-  readonly #guesser: KeyGuesser;
   readonly #known = new Map<string, StoredRow>();
   readonly #unsent = new Map<string, string>();
-  #guessesLeft: number;
 
   constructor(task: SequenceTask, channel: RowChannel, call: SequenceCall) {
     this.#task = task;
     this.#channel = channel;
     this.#call = call;
-    this.#guesser = new KeyGuesser(task.lines);
-    this.#guessesLeft = guessesPer.line * Math.min(task.lines.length, lookAheadCount);
     this.spare = task.spare;
-    for (const [key, value, depth] of task.prefetched ?? []) this.#known.set(key, [value, depth]);
-  }
-
-  get hasSpare(): boolean {
-    return this.spare.fuel > 0n && this.spare.bytes > 0;
   }
 
   /** @throws RowsMissing */
   run(at: number, allowance: TransactCost): MessageRun {
-    const sampled = this.sample[at];
     const rows: MessageRows = {
-      row: (key) => {
-        const row = this.#waitFor(() => this.#row(key, at));
-        this.#guessesLeft += guessesPer.read * rowCountOf(row);
-        if (sampled !== undefined && sampled.length < sampledKeyCountMax) sampled.push(key);
-        return row;
-      },
+      row: (key) => this.#waitFor(() => this.#row(key)),
       range: (query) => this.#waitFor(() => this.#range(query)),
     };
     const { separator, checksSignatures, fuel } = this.#task;
@@ -143,14 +102,14 @@ class Sequence {
   }
 
   readonly scout: ScoutingRun = (at) => {
-    if (!this.hasSpare) return true;
+    if (this.spare.fuel <= 0n || this.spare.bytes <= 0) return true;
     let isComplete = true;
     const orElse = <T>(found: T | null, missing: T): T => {
       isComplete &&= found !== null;
       return found ?? missing;
     };
     const rows: MessageRows = {
-      row: (key) => orElse(this.#row(key, at), missingRow),
+      row: (key) => orElse(this.#row(key), missingRow),
       range: (query) => orElse(this.#range(query), missingRange),
     };
     const { separator, checksSignatures, fuel } = this.#task;
@@ -161,7 +120,8 @@ class Sequence {
       fuel,
       allowance: this.spare,
     };
-    this.#spend(runMessage(terms, rows, this.#call(at, true)).cost);
+    const { cost } = runMessage(terms, rows, this.#call(at, true));
+    this.spare = { fuel: this.spare.fuel - cost.fuel, bytes: this.spare.bytes - cost.bytes };
     return isComplete;
   };
 
@@ -176,10 +136,6 @@ class Sequence {
     return `{${this.#task.context},"key":${line.slice(1, keyEnd)},"message":${message}}`;
   }
 
-  #spend({ fuel, bytes }: TransactCost): void {
-    this.spare = { fuel: this.spare.fuel - fuel, bytes: this.spare.bytes - bytes };
-  }
-
   #waitFor<T>(ask: () => T | null): T {
     for (let found = ask(); ; found = ask()) {
       if (found !== null) return found;
@@ -189,26 +145,16 @@ class Sequence {
     }
   }
 
-  #row(key: string, at: number): StoredRow | null {
-    const known = this.#known.get(key);
-    if (known !== undefined) return known;
-    const guesses = this.hasSpare && this.#guessesLeft > 0 ? this.#guesser.after(key, at) : [];
-    const keys = [...new Set([key, ...guesses])].filter((one) => !this.#known.has(one));
-    const found = this.#channel.rows(keys);
-    for (const [place, row] of found.entries()) {
-      if (row !== null) this.#known.set(keys[place]!, row);
-      if (place === 0) continue;
-      this.#guessesLeft -= rowCountOf(row);
-      this.#spend(rowCost(keys[place]!, row ?? missingRow));
-    }
-    return found[0]!;
+  #row(key: string): StoredRow | null {
+    const row = this.#known.get(key) ?? this.#channel.rows([key])[0] ?? null;
+    if (row !== null) this.#known.set(key, row);
+    return row;
   }
 
   #range(query: RangeQuery): StoredRange | null {
     const range = this.#channel.range(query, this.changes);
     // Not earlier: after a stack overflow, the repeated call (X93) must send them again.
     this.#unsent.clear();
-    this.#guesser.noteRange(range?.lines ?? []);
     return range;
   }
 }
@@ -229,7 +175,6 @@ export function* runSequence(
   let outcomeBytes = 0;
   let used: TransactCost = { fuel: 0n, bytes: 0 };
   for (let at = 0; at < task.lines.length; at++) {
-    if (task.wantsSample && at === sequence.sample.length) channel.sample?.(sequence.sample);
     yield* scout.before(at, sequence.waitCount);
     const allowance = {
       fuel: task.limit - used.fuel,

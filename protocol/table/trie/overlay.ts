@@ -1,14 +1,14 @@
 /** The rows of a group on a table of format 2. Changes stay in memory until the group ends. */
 import { assert, mark } from '../../assert.ts';
 import { minBigInt } from '../../big-integers.ts';
-import { groupPaced, isDue, mapPaced, type Paced, pause, sortedBy } from '../../pace.ts';
+import { groupPaced, isDue, mapPaced, pause, sortedBy } from '../../pace.ts';
 import { rowWeight, type TableOutcomeSize } from '../encoding/rounds.ts';
 import type { GroupRow, GroupRows, ReadCost, RowsRead } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
 import { quoted } from '../row.ts';
-import { applyByShortcuts, applyChanges, changeQueries, type RowChange } from './changes.ts';
-import type { TrieNode } from './node.ts';
+import { applyByShortcuts, applyChanges, changeQueries } from './changes.ts';
+import { ChangedPartitions, changesOf } from './partitions.ts';
 import { ChangeWriter, openTrie, publishVersion } from './patch.ts';
 import { inPathOrder } from './path.ts';
 import {
@@ -35,15 +35,6 @@ export function valueOfLine(line: string | null | undefined, name: string): stri
   return line?.slice(name.length + 2, -1) ?? 'null';
 }
 
-/** New values of rows, as the changes of a trie. */
-function* changesOf(values: Iterable<readonly [TrieRow, string]>): Paced<RowChange[]> {
-  const changes = yield* mapPaced(values, ([{ path, name }, value]) => ({
-    path,
-    line: `[${name},${value}]`,
-  }));
-  return yield* sortedBy(changes, inPathOrder);
-}
-
 /** @see spec/protocol/trie.md Z108 */
 export class TrieOverlay implements GroupRows {
   readonly listBytes = 0;
@@ -54,15 +45,15 @@ export class TrieOverlay implements GroupRows {
   readonly #root: Uint8Array;
   readonly #patch: Uint8Array | null;
   readonly #rows = new Map<string, TrieRow>();
-  /** The trie that `present` has last returned, and the rows that were set since. */
-  #top: TrieNode | null;
-  readonly #newer = new Map<TrieRow, string>();
+  /** The rows that orders have changed so far, once for each such order. */
+  readonly changed: TrieRow[] = [];
+  readonly partitions: ChangedPartitions;
 
-  private constructor(root: Uint8Array, patch: Uint8Array | null, view: TrieView) {
+  constructor(root: Uint8Array, patch: Uint8Array | null, view: TrieView) {
     this.#root = root;
     this.#patch = patch;
     this.view = view;
-    this.#top = view.top;
+    this.partitions = new ChangedPartitions(view, null);
   }
 
   static *open(root: Uint8Array, patch: Uint8Array | null): TableWork<TrieOverlay> {
@@ -108,7 +99,7 @@ export class TrieOverlay implements GroupRows {
     const paths = yield* mapPaced(unknown, (key) => this.view.pathOf(key));
     yield* this.open(paths.map((path) => pathQuery(path)));
     for (const [at, key] of unknown.entries()) {
-      const { depth } = this.#keep(key, paths[at]!, this.view.find(paths[at]!));
+      const { depth } = this.#keepFound(key, paths[at]!, this.view.find(paths[at]!));
       if (isDue(levelWork * depth)) yield pause;
     }
   }
@@ -119,36 +110,34 @@ export class TrieOverlay implements GroupRows {
     if (known !== undefined) return known;
     const path = this.view.pathOf(key);
     const found = this.view.tryFind(path);
-    return found && this.#keep(key, path, found);
+    return found && this.#keepFound(key, path, found);
   }
 
-  #keep(key: string, path: string, found: FoundTrieRow): TrieRow {
+  /** Takes a sandbox's word for a row, unless the group knows it. No order has then changed it. */
+  rowReadAs(key: string, value: string, depth: number): TrieRow {
+    const known = this.#rows.get(key);
+    return (
+      known ?? this.#keep({ key, name: quoted(key), path: this.view.pathOf(key), value, depth })
+    );
+  }
+
+  #keepFound(key: string, path: string, { row, depth }: FoundTrieRow): TrieRow {
     const name = quoted(key);
-    const value = valueOfLine(found.row?.line, name);
-    const row = { key, name, value, path, start: value, depth: found.depth };
+    return this.#keep({ key, name, path, value: valueOfLine(row?.line, name), depth });
+  }
+
+  #keep({ key, name, path, value, depth }: Omit<TrieRow, 'start'>): TrieRow {
+    const row = { key, name, value, path, start: value, depth };
     this.#rows.set(key, row);
     return row;
   }
 
   set({ key }: GroupRow, value: string): void {
     const row = this.#rows.get(key)!;
-    if (value !== row.value) this.#newer.set(row, value);
+    if (value === row.value) return;
     row.value = value;
-  }
-
-  /** The trie with the changes so far. Nothing in it is hashed. */
-  *present(): Paced<TrieNode | null> {
-    this.#top = yield* this.withValues(this.#top, this.#newer);
-    this.#newer.clear();
-    return this.#top;
-  }
-
-  *withValues(
-    top: TrieNode | null,
-    values: Iterable<readonly [TrieRow, string]>,
-  ): Paced<TrieNode | null> {
-    const changes = yield* changesOf(values);
-    return yield* applyChanges({ top, open: this.view.open }, changes, { hashes: false });
+    this.changed.push(row);
+    this.partitions.set(row, value);
   }
 
   *write(): TableWork<TableOutcomeSize> {

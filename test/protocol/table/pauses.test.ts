@@ -11,7 +11,6 @@ import { bytesUpTo, type Shape, struct, uint } from '../../../protocol/codec/sch
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import { isDue, mapPaced, unpaced } from '../../../protocol/pace.ts';
-import { runGroup } from '../../../protocol/table/group.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { decodeLines, encodeLines } from '../../../protocol/table/lines.ts';
@@ -25,9 +24,8 @@ import { emptyTrieRoot } from '../../../protocol/table/trie/patch.ts';
 import { inPathOrder } from '../../../protocol/table/trie/path.ts';
 import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
 import { checkWitness, witnessOf } from '../../../protocol/table/trie/witness.ts';
-import { groupOf } from '../../support/spec/group-vectors.ts';
 import { TableHost } from '../../support/tables/model.ts';
-import { deepChain, numberedRows, viewOf, viewOfLines } from '../../support/tables/trie-model.ts';
+import { deepChain, numberedRows, viewOf } from '../../support/tables/trie-model.ts';
 
 afterEach(() => {
   observeMarks(null);
@@ -157,15 +155,8 @@ test('the API lists the pages of deep keys with pauses, and finds the changed on
 });
 
 function deepOrderRows(): OrderRows {
-  const opening = TrieOverlay.open(deepRoot, null);
-  opening.next();
-  return new OrderRows({ overlay: opening.next(deep).value as TrieOverlay, hintBytes: 0 });
+  return new OrderRows({ overlay: new TrieOverlay(deepRoot, null, deep), hintBytes: 0 });
 }
-
-test('an answer leaves out guesses of deep rows, but not of others', () => {
-  const answered = (keys: readonly string[]) => deepOrderRows().rows(keys).length;
-  expect([answered(deepKeys), answered(partitions)]).toEqual([3, 6]);
-});
 
 test('a range applies the earlier writes with pauses', () => {
   const rows = deepOrderRows();
@@ -174,23 +165,4 @@ test('a range applies the earlier writes with pauses', () => {
   const { result, most } = measure('Z100', range);
   expect(result!.lines).toEqual(['["p/",2]', '["p/0",1]']);
   expect(most).toBeLessThanOrEqual(1_024);
-});
-
-test('lines that never run add few guessed reads to those that are paid for', () => {
-  const lines = Array.from({ length: 514 }, (_, at) => `["k${at}",0]`);
-  const { rows, terms, orders } = groupOf('', utf8(''), [{ lines, fuelMax: 2n ** 25n }]);
-  const host = new TableHost();
-  const view = viewOfLines(rows, '/');
-  host.view = () => view;
-  let paid = 0;
-  host.transaction = (input, _, read) => {
-    const { key } = JSON.parse(new TextDecoder().decode(input));
-    for (let at = 0; at < 500; at++, paid++)
-      if (read(utf8(`"${at}${key}"`)) === null) return { kind: 'failed', class: 'trap' };
-    return { kind: 'ok', value: utf8('<0\n'), fuel: 1n };
-  };
-  const lookups = vi.spyOn(view, 'tryFind');
-  expect(host.run(runGroup({ terms, orders })).results[0]!.failure?.code).toBe('TABLE_NOT_SMALL');
-  expect(lookups.mock.calls.length).toBeGreaterThan(2 * paid);
-  expect(lookups.mock.calls.length).toBeLessThanOrEqual(5 * paid + 9 * 512);
 });

@@ -9,7 +9,6 @@ import {
   runMessage,
   type TransactCall,
 } from '../../../protocol/table/transact/message.ts';
-import { KeyGuesser } from '../../../protocol/table/transact/prefetch/look-ahead.ts';
 import {
   type RowChannel,
   type RowWrite,
@@ -184,27 +183,6 @@ test('a range that a stack overflow has interrupted still sees the earlier write
   const calls = [calling([], writes(['"p/1"'])), repeated];
   const result = runSequence(task, channel, (at) => calls[at]!).next().value;
   expect([sent, result]).toMatchObject([[['p/1', '1']], { end: 'done', changes: [] }]);
-});
-
-test('a guess compares a key with only the first strings of its message', () => {
-  const guessAfter = (count: number) => {
-    const lines = ['a', 'b', 'c'].map((key) =>
-      JSON.stringify([...new Array(count).fill('x'), key]),
-    );
-    const guesser = new KeyGuesser(lines);
-    guesser.after('p/a', 0);
-    return guesser.after('p/b', 1);
-  };
-  expect([guessAfter(100), guessAfter(200)]).toEqual([['p/c'], []]);
-});
-
-test('a guess finds the strings of JSON text inside a string', () => {
-  const lines = ['a', 'b', 'c'].map((to) =>
-    JSON.stringify(['k', { body: JSON.stringify({ to }) }]),
-  );
-  const guesser = new KeyGuesser(lines);
-  guesser.after('p/a', 0);
-  expect(guesser.after('p/b', 1)).toEqual(['p/c']);
 });
 
 test('a stack overflow at any point of a read does not make its request invalid', () => {

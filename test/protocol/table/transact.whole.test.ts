@@ -122,18 +122,11 @@ async function run(rows: AnyRows | TrieView, orders: readonly TableOrder[], sett
   const tries = new LocalTries();
   tries.add(isRemote ? new TrieView(separator, whole.top && TrieNode.stub(whole.top)) : whole);
   const blobs = new TableBlobs();
-  const counts = { fetches: 0, bytes: 0, questions: 0, spare: 0n };
+  const counts = { fetches: 0, bytes: 0, spare: 0n };
   const notes: MessageNote[] = [];
   const inner: Executor = inChild ? pool() : thread;
   const transact: Executor['transact'] = async (given, signal) => {
-    const counted = (keys: readonly string[]) => {
-      counts.questions++;
-      return given.rows.rows(keys);
-    };
-    const outcome = await inner.transact!(
-      { ...given, rows: { ...given.rows, rows: counted } },
-      signal,
-    );
+    const outcome = await inner.transact!(given, signal);
     if (outcome.kind === 'transacted' && outcome.result.end !== 'no-entry')
       counts.spare += given.task.spare.fuel - outcome.result.spare.fuel;
     return outcome;
@@ -543,20 +536,6 @@ describe('rows held elsewhere', () => {
       `let key = "k" + ${at}; for (let step = 0; step < ${depth}; step++) key = db.get(key); return key`,
     ]);
 
-  test('keys that follow from their messages are read together', async () => {
-    const lines = Array.from({ length: count }, (_, at) => [`${at}`, 'db.get("k" + context.key)']);
-    const local = await run(linked, [orderOf(lines)], { inChild: true });
-    const remote = await run(linked, [orderOf(lines)], { inChild: true, isRemote: true });
-    expect(local.questions).toBe(2);
-    expect(remote.fetches).toBeLessThanOrEqual(4);
-  });
-
-  test('the rows of a range that a message deletes are read together', async () => {
-    const deleting = 'for (const { key } of db.range("p/", { limit: 50 })) db.delete(key)';
-    const { questions, result } = await run(numberedRows(60, 1, 'p/'), [orderOf(bodies(deleting))]);
-    expect([questions, result.rows]).toEqual([1, 10]);
-  });
-
   test.each([true, false])('dependent reads take few fetches (in a child: %s)', async (inChild) => {
     const { fetches, outcomes } = await run(linked, [orderOf(chasing(3))], {
       inChild,
@@ -582,12 +561,13 @@ describe('rows held elsewhere', () => {
     const lost = viewOf(linked, '/').pathOf('k700');
     const provides = (queries: readonly TrieQuery[]) =>
       queries.every(({ from }) => !lost.startsWith(from) || from.length < 8);
-    const guessing = ['1', '2', '3', '700'].map((key) => [
-      key,
-      'context.key < 9 && db.get("k" + context.key)',
+    // Only a scouting run, which sees no row, reads the lost one.
+    const scouted = Array.from({ length: 40 }, (_, at) => [
+      `${at}`,
+      'db.get("k" + context.key) ?? db.get("k700")',
     ]);
     const setting = { inChild: true, isRemote: true, provides };
-    expect((await run(linked, [orderOf(guessing)], setting)).failures).toEqual([null]);
+    expect((await run(linked, [orderOf(scouted)], setting)).failures).toEqual([null]);
     await expect(run(linked, [orderOf(bodies('db.get("k700")'))], setting)).rejects.toMatchObject({
       code: 'TABLE_NOT_RUN',
     });

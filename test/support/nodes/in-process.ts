@@ -12,6 +12,7 @@ import {
   blobDirectoryOf,
   type NodeOptions,
   startNode,
+  tableReadableOf,
 } from '../../../node/validator/runtime/node.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import type { Digest } from '../../../protocol/crypto/hash.ts';
@@ -85,7 +86,9 @@ export async function createMachines(
   const scratch = join(root, 'scratch');
   const readable = [scratch, ...genesis.seats.map((_, seat) => blobDirectoryOf(directoryOf(seat)))];
   for (const directory of readable) await mkdir(directory, { recursive: true });
-  const executor = await createExecutor({ readable });
+  const ofTables = genesis.seats.map((_, seat) => tableReadableOf(directoryOf(seat)));
+  const tableReadable = (await Promise.all(ofTables)).flat();
+  const executor = await createExecutor({ readable, tableReadable });
   const running = new Set<AnwansiNode>();
   const stop = async (): Promise<void> => {
     const nodes = [...running];

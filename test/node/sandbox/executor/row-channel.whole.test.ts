@@ -8,7 +8,7 @@ import { immediate } from '../../../../node/base/async.ts';
 import type { HostRows } from '../../../../node/base/interfaces.ts';
 import { type Answerer, serveQuestions } from '../../../../node/sandbox/executor/channel.ts';
 import { answers } from '../../../../node/sandbox/executor/outcome.ts';
-import { rowAnswerer } from '../../../../node/sandbox/executor/row-channel.ts';
+import { changeAnswerer, rowAnswerer } from '../../../../node/sandbox/executor/row-channel.ts';
 import type { TaskResult } from '../../../../node/sandbox/executor/task.ts';
 import type { SequenceTask } from '../../../../protocol/table/transact/sequence.ts';
 
@@ -19,7 +19,6 @@ const task: SequenceTask = {
   fuel: 10n,
   limit: 100n,
   spare: { fuel: 50n, bytes: 50 },
-  wantsSample: true,
 };
 const longest = `"${'a'.repeat(16_382)}"`;
 const rows: HostRows = {
@@ -28,7 +27,6 @@ const rows: HostRows = {
   rangeInSlices: async () => ({ lines: null, depth: 0 }),
   write: () => undefined,
   load: async () => true,
-  sample: () => undefined,
 };
 const range = ['p/', 'p/', 1];
 const many = <T>(count: number, one: T): T[] => new Array<T>(count).fill(one);
@@ -57,12 +55,14 @@ const asked = (...questions: unknown[]) => served(rowAnswerer(task, rows), quest
 
 describe('the parent', () => {
   test.each<[string, unknown, unknown]>([
-    ['too many keys', ['rows', many(513, '\0'.repeat(200))], ['rows', many(514, 'a')]],
+    ['two keys', ['rows', ['\0'.repeat(200)]], ['rows', ['a', 'b']]],
     ['an invalid key', ['rows', ['a']], ['rows', ['']]],
-    ['keys that are not a list', ['rows', []], ['rows', 'a']],
-    ['a long sample', ['sample', [[], many(8, 'a')]], ['sample', [[], many(9, 'a')]]],
-    ['an invalid key in a sample', ['sample', [['a'], []]], ['sample', [[1], []]]],
-    ['a sample of one message', ['sample', [[], []]], ['sample', [[]]]],
+    ['keys that are not a list', ['rows', ['a']], ['rows', 'a']],
+    [
+      'a row that it has read by itself',
+      ['writes', null, [['a', '1']]],
+      ['writes', null, [['a', '1', ['2', 0]]]],
+    ],
     ['another kind of question', ['range', range, []], ['ranges', range, []]],
     ['null in place of a list', ['load', true], null],
     ['a range over partitions', ['range', range, []], ['range', ['p', 'p', 1], []]],
@@ -80,23 +80,44 @@ describe('the parent', () => {
     expect([await asked(honest), await asked(lie)]).toEqual([1, 'refused']);
   });
 
-  test('refuses a second sample', async () => {
-    expect(await asked(...many(2, ['sample', [[], []]]))).toBe('refused');
+  const stored = { changeCount: 3, changesFrom: () => many(2, ['a', '1']) } as never;
+  const askedWithFiles = (questions: readonly unknown[]) =>
+    served(changeAnswerer(stored, rows), questions.map(lineOf));
+  const writing = (before: unknown, count = 1) => ['writes', null, many(count, ['a', '1', before])];
+
+  test.each<[string, unknown[], unknown[]]>([
+    ['for a row', [['changes', 0]], [['rows', ['a']]]],
+    ['for a range', [['changes', 2]], [['range', range, []]]],
+    ['for changes beyond the last', [['changes', 2]], [['changes', 3]]],
+    ['for changes twice', [0, 2].map((at) => ['changes', at]), [0, 1].map((at) => ['changes', at])],
+    ['to write without what it has read', [writing(['2', 0])], [writing(undefined)]],
+    ['to write over a value of two lines', [writing(['2', 0])], [writing(['2\n', 0])]],
+    ['to write at a depth that is not a number', [writing(['2', 0])], [writing(['2', '0'])]],
+    [
+      'to write more than an order can',
+      many(63, writing([longest, 0], 16)),
+      many(64, writing([longest, 0], 16)),
+    ],
+  ])('refuses a child with the files that asks %s', async (_, honest, lie) => {
+    expect([await askedWithFiles(honest), await askedWithFiles(lie)]).toEqual([
+      honest.length,
+      'refused',
+    ]);
   });
 
-  test('does not parse a question of more than 1 MiB, or wait for its end', async () => {
+  test('does not parse a question of more than 2 MiB, or wait for its end', async () => {
     const sent = (text: string) => served(rowAnswerer(task, rows), [text]);
     const question = lineOf(['load', true]);
-    expect(await sent(question.padStart(2 ** 20))).toBe(1);
-    expect(await sent(question.padStart(2 ** 20 + 1))).toBe('refused');
-    expect([await sent(' '.repeat(2 ** 20)), await sent(' '.repeat(2 ** 20 + 1))]).toEqual([
+    expect(await sent(question.padStart(2 ** 21))).toBe(1);
+    expect(await sent(question.padStart(2 ** 21 + 1))).toBe('refused');
+    expect([await sent(' '.repeat(2 ** 21)), await sent(' '.repeat(2 ** 21 + 1))]).toEqual([
       0,
       'refused',
     ]);
   });
 
   test.each<[string, unknown, number]>([
-    ['rows', ['rows', many(64, 'a')], 1],
+    ['rows', ['rows', ['a']], 64],
     ['ranges', ['range', range, []], 1],
     ['writes', ['writes', null, many(16, ['a', longest])], 4],
   ])('stops a child whose %s exceed all that an order allows', async (_, question, perMiB) => {

@@ -54,6 +54,7 @@ reachEveryLine('storage', {
   B44: 'test/node/validator/tables/trie/trie.whole.test.ts',
   B40: 'test/node/validator/storage/damaged-databases.test.ts',
   B45: 'test/integration/tables/table-trie-restore.long.test.ts',
+  B46: 'test/node/validator/tables/stored-transactions.whole.test.ts',
   B29: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
 });
 

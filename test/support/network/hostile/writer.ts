@@ -134,7 +134,7 @@ export async function hostileWrites(fleet: Fleet): Promise<readonly HostileWrite
   const longLine = await newTable(fleet, 'long-line', null);
   const longRows = await newTable(fleet, 'long-rows', null, 1);
   const deep = await newTable(fleet, 'deep', null);
-  const guesses = await newTable(fleet, 'guesses', transactions);
+  const reads = await newTable(fleet, 'reads', transactions);
   const writes = await newTable(fleet, 'writes', transactions);
   const chain = [...deepChain().rows.keys()].filter((key) => key.length < 200);
   const readDeepKeys = async (): Promise<string> => {
@@ -169,8 +169,8 @@ export async function hostileWrites(fleet: Fleet): Promise<readonly HostileWrite
     },
     { name: 'deep keys, their pages and witnesses', run: readDeepKeys, expected: 'done' },
     {
-      name: 'guessed reads',
-      run: () => guesses.order(numbered(514, 'get'), { ...large, budget: 200n }),
+      name: 'more reads than it pays for',
+      run: () => reads.order(numbered(514, 'get'), { ...large, budget: 200n }),
       expected: 'TABLE_ORDERS_FAILED',
     },
     {

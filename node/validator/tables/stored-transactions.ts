@@ -1,0 +1,75 @@
+/** Runs a group's transactions in a sandbox that reads the rows from this node's files. */
+import { assert, mark } from '../../../protocol/assert.ts';
+import type { GroupRow } from '../../../protocol/table/group-rows.ts';
+import type { TransactRequest } from '../../../protocol/table/host.ts';
+import type { RowWrite } from '../../../protocol/table/transact/sequence.ts';
+import type { Executor, HostRows, TransactOutcome, VersionFiles } from '../../base/interfaces.ts';
+import { kernelPath } from '../../sandbox/trie/kernel.ts';
+import { filesOfView } from './trie/store/versions.ts';
+
+/** Changes are encoded without a pause, so an answer ends after this many characters. */
+const answerLengthMax = 256 * 1024;
+
+let lastGroupId = 0;
+
+/** An earlier change has the row's latest value too, which is all that the sandbox needs. */
+function changesFrom(changed: readonly GroupRow[], index: number): readonly RowWrite[] {
+  const changes: RowWrite[] = [];
+  for (let at = index, length = 0; at < changed.length && length < answerLengthMax; at++) {
+    const { key, value } = changed[at]!;
+    changes.push([key, value]);
+    length += key.length + value.length;
+  }
+  return changes;
+}
+
+function noRead(): never {
+  assert(false, 'a sandbox with the files asks for no row');
+}
+
+const noReads: Omit<HostRows, 'write'> = {
+  rows: noRead,
+  range: noRead,
+  rangeInSlices: noRead,
+  load: noRead,
+};
+
+/**
+ * Returns a function for the orders of one group. It resolves to null, without any effect, if this node must
+ * answer the order's reads: because it lacks rows, or because the sandbox has failed to read them.
+ * @see spec/protocol/storage.md B46
+ */
+export function storedTransactions(executor: Executor, signal: AbortSignal) {
+  const groupId = ++lastGroupId;
+  let files: VersionFiles | null | undefined;
+  return async (
+    { task, rows }: TransactRequest,
+    programPath: string,
+  ): Promise<TransactOutcome | null> => {
+    const { view, changed } = rows.group;
+    if (executor.transact === undefined || !executor.readsTables?.()) return null;
+    if (files === undefined) files = filesOfView(view);
+    if (files === null) return null;
+    mark('B46');
+    const stored = {
+      ...files,
+      kernelPath,
+      groupId,
+      changeCount: changed.length,
+      changesFrom: (index: number) => changesFrom(changed, index),
+    };
+    const sent: (readonly RowWrite[])[] = [];
+    const hostRows = {
+      ...noReads,
+      write: (changes: readonly RowWrite[]) => void sent.push(changes),
+    };
+    const run = { programPath, task, rows: hostRows, explains: false, stored };
+    const outcome = await executor.transact(run, signal);
+    if (outcome.kind === 'local' && outcome.class === 'killed' && !signal.aborted) {
+      files = null;
+      return null;
+    }
+    for (const changes of sent) rows.write(changes);
+    return outcome;
+  };
+}
