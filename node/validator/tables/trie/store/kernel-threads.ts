@@ -27,7 +27,7 @@ const script = new URL(`./kernel-worker${extname(import.meta.url)}`, import.meta
 /** More would wait for the main thread, which stores what all of them stage. */
 const threadCountMax = 4;
 /** For all threads together. */
-const cacheBytes = 32 * 1024 * 1024;
+const cacheBytes = 16 * 1024 * 1024;
 /** Equal to the size of `output` in chunks.h. */
 const sharedBytes = 4 * 1024 * 1024;
 /** The lines of one round. Their chunks usually fill it. */

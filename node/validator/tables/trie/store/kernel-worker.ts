@@ -3,18 +3,10 @@
  *
  * It writes no file, keeps none open between two rounds, and gives up a task at any fault.
  */
-import { closeSync, openSync, readSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
-import { assert } from '../../../../../protocol/assert.ts';
 import { recent } from '../../../../../protocol/lru.ts';
 import type { VersionFiles } from '../../../../base/interfaces.ts';
-import {
-  type ChunkFiles,
-  Chunks,
-  decodeStubs,
-  type Extent,
-  encodeStubs,
-} from '../../../../sandbox/trie/chunks.ts';
+import { Chunks, decodeStubs, encodeStubs } from '../../../../sandbox/trie/chunks.ts';
 import {
   isTaskDone,
   type KernelTask,
@@ -23,10 +15,10 @@ import {
   type TaskProgress,
   TrieKernel,
 } from '../../../../sandbox/trie/kernel.ts';
+import { RoundFiles } from './round-files.ts';
 
 /** The kernel has room for 4 MiB, and one more call can add about 1.25 MiB. */
 const stagedBytesMax = 2.5 * 1024 * 1024;
-const openFileCountMax = 64;
 /** The tables whose chunks stay in the cache. */
 const tableCountMax = 256;
 
@@ -54,43 +46,6 @@ export type RoundReply = {
   readonly results: readonly ((Omit<TaskProgress, 'top'> & { readonly top: Uint8Array }) | null)[];
 };
 
-class RoundFiles implements ChunkFiles {
-  readonly end = 0;
-  readonly isDropped = false;
-  readonly #descriptors = new Map<string, number>();
-  segments: VersionFiles['segments'] = [];
-
-  read({ offset, length }: Extent, into: Uint8Array, at = 0): boolean {
-    const segment = this.segments.findLast(({ start }) => start <= offset);
-    if (segment === undefined) return false;
-    try {
-      return (
-        readSync(this.#open(segment.path), into, at, length, offset - segment.start) === length
-      );
-    } catch {
-      // The main thread repeats the read, and decides what its error means.
-      return false;
-    }
-  }
-
-  #open(path: string): number {
-    if (!this.#descriptors.has(path)) {
-      if (this.#descriptors.size === openFileCountMax) this.close();
-      this.#descriptors.set(path, openSync(path, 'r'));
-    }
-    return this.#descriptors.get(path)!;
-  }
-
-  close(): void {
-    for (const descriptor of this.#descriptors.values()) closeSync(descriptor);
-    this.#descriptors.clear();
-  }
-
-  append(): never {
-    assert(false, 'only the main thread stores chunks');
-  }
-}
-
 const { shared: sharedBuffer, cacheBytes } = workerData as WorkerData;
 const shared = new Uint8Array(sharedBuffer);
 const files = new RoundFiles();
@@ -113,6 +68,7 @@ function taskOf(sent: SentTask): KernelTask {
 /** Works on a task until it is done, or the round has staged enough. */
 function advance(round: NonNullable<typeof last>, sent: SentTask): RoundReply['results'][number] {
   let task = taskOf(sent);
+  files.readsAheadBelow = 'below' in task ? task.below : 0;
   let lineBytes = 0;
   let chunkCount = 0;
   do {

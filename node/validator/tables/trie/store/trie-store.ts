@@ -3,7 +3,7 @@
  *
  * - `segments.ts` has a table's append-only files.
  * - node/sandbox/trie/ writes a trie into them as chunks, and finds and changes rows there.
- * - `kernel-threads.ts` gives large changes to other threads, which run `kernel-worker.ts`.
+ * - `kernel-threads.ts` gives large changes to other threads (`kernel-worker.ts`, `round-files.ts`).
  * - `lane-updates.ts` remembers what lanes have written before their version is final.
  * - `versions.ts` finds a version by its root, and knows which segments are still needed.
  *
