@@ -98,9 +98,8 @@ let current: KernelTable | undefined;
 let lastId = 0;
 let cacheBytes = 64 * 1024 * 1024;
 
-/** Makes this thread's cache smaller. */
+/** Makes this thread's cache smaller, unless the kernel is already loaded. */
 export function limitKernelCache(bytes: number): void {
-  assert(instance === undefined, 'the size of the cache is set before its first use');
   cacheBytes = bytes;
 }
 

@@ -16,12 +16,15 @@ import { join } from 'node:path';
 import { mark } from '../../../../../protocol/assert.ts';
 import { type Hex, hex } from '../../../../../protocol/bytes.ts';
 import { turns } from '../../../../base/async.ts';
+import { limitKernelCache } from '../../../../sandbox/trie/kernel.ts';
 import { disposableFailure, StorageError } from '../../../storage/error.ts';
 import { type Eviction, retiredMs } from '../../shelf/shelf.ts';
 import { OpenFiles, Segments } from './segments.ts';
 import { TrieVersions } from './versions.ts';
 
 const segmentBytesMin = 4 * 1024 * 1024;
+/** Small, because sandboxes read most rows, and other threads make large changes. */
+const kernelCacheBytes = 16 * 1024 * 1024;
 
 export type TrieStoreOptions = {
   /** Created with the first version. */
@@ -61,6 +64,7 @@ function retiredBytesOf({ versions, retired }: OpenTable): number {
 
 export async function openTrieStore(options: TrieStoreOptions): Promise<TrieStore> {
   const { directory, segmentBytes = segmentBytesMin } = options;
+  limitKernelCache(kernelCacheBytes);
   const failure = (action: 'open' | 'write') => (cause: unknown) =>
     Promise.reject(
       cause instanceof StorageError ? cause : disposableFailure(directory, action, cause),

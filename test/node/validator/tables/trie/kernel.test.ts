@@ -278,7 +278,7 @@ test('its cache returns no chunk of another table, or of a write that has failed
   }
 });
 
-test('its cache forgets a chunk after 64 MiB of others', () => {
+test('its cache forgets a chunk after at most 64 MiB of others', () => {
   const { kernel, segments } = newStore();
   const top = unpaced(kernel.update(null, utf8('["a",1]\n')))!;
   const reads = vi.spyOn(segments, 'read');
