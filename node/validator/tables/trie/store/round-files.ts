@@ -8,19 +8,19 @@ const openFileCountMax = 64;
 const blockBytes = 16_384;
 const blockCount = 64;
 
-type Segment = VersionFiles['segments'][number];
+type SegmentFile = VersionFiles['segments'][number];
 /** Some bytes of a segment, from an offset on. */
-type Block = Extent & { readonly bytes: Buffer };
+type FileBlock = Extent & { readonly bytes: Buffer };
 
 export class RoundFiles implements ChunkFiles {
   readonly end = 0;
   readonly isDropped = false;
-  segments: readonly Segment[] = [];
+  segments: readonly SegmentFile[] = [];
   /** Chunks below this offset are read in blocks. A relocation needs their neighbors next. */
   readsAheadBelow = 0;
   readonly #descriptors = new Map<string, number>();
   readonly #buffers = Array.from({ length: blockCount }, () => Buffer.alloc(blockBytes));
-  #blocks: (Block | undefined)[] = [];
+  #blocks: (FileBlock | undefined)[] = [];
 
   read({ offset, length }: Extent, into: Uint8Array, at = 0): boolean {
     const block = offset < this.readsAheadBelow ? this.#blockAt(offset) : null;
@@ -32,7 +32,7 @@ export class RoundFiles implements ChunkFiles {
     return true;
   }
 
-  #blockAt(offset: number): Block {
+  #blockAt(offset: number): FileBlock {
     const index = Math.floor(offset / blockBytes);
     const slot = index % blockCount;
     const start = index * blockBytes;

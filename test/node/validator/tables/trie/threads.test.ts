@@ -245,19 +245,19 @@ test('a table that is dropped during a round stores nothing', async () => {
 });
 
 test('a thread caches its chunks, unless their write has failed', async () => {
-  const { follow, isStored, segments, path, versions } = newTable('/', sharedPool.slice(0, 1));
+  const { follow, isStored, segments, path } = newTable('/', sharedPool.slice(0, 1));
   vi.spyOn(segments, 'append').mockImplementationOnce(() => {
     throw new Error('full');
   });
-  await expect(follow(numberedRows(1_000, 1))).rejects.toThrow('full');
-  // These chunks have the same offsets and lengths.
-  vi.spyOn(versions.threads, 'advance').mockImplementationOnce(async (tasks) => tasks);
-  await follow(numberedRows(1_000, 2));
-  expect([await follow(numberedRows(300, 3)), isStored()]).toEqual([true, true]);
-  await follow(numberedRows(1_000, 4));
+  // Deleting absent rows makes the change large, and leaves the table with a single chunk.
+  const inThread = (key: string) => follow([[key, 1], ...numberedRows(threadRowCountMin, null)]);
+  await expect(inThread('p/a')).rejects.toThrow('full');
+  // This chunk gets the same offset and length.
+  await follow([['p/a', 2]]);
+  expect([await inThread('p/b'), isStored()]).toEqual([true, true]);
   segments.seal();
   for (const name of readdirSync(path)) truncateSync(join(path, name), 0);
-  expect(await follow(numberedRows(1_000, 5))).toBe(true);
+  expect(await inThread('p/c')).toBe(true);
 });
 
 test('an aborted caller gets no further round', async () => {
