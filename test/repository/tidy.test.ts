@@ -184,7 +184,13 @@ const rules = {
   'processes and workers share no memory': (path, text) => {
     if (!/^(node|pages)\//.test(path)) return [];
     const memory = /\b(SharedArrayBuffer|Atomics|SharedWorker|shared: true)\b/.exec(codeOf(text));
-    const threads = importsOf(text).filter((name) => /^(node:)?worker_threads$/.test(name));
+    // Only the trie has threads, and the rule above holds for them too.
+    const hasThreads = /^node\/validator\/tables\/trie\/store\/kernel-(threads|worker)\.ts$/.test(
+      path,
+    );
+    const threads = importsOf(text).filter(
+      (name) => !hasThreads && /^(node:)?worker_threads$/.test(name),
+    );
     return [...(memory?.slice(0, 1) ?? []), ...threads].map((word) => `${word}: send a message`);
   },
   'no code reads the message of an error': (path, text) => {

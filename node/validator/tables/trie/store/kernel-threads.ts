@@ -3,7 +3,8 @@
  *
  * Each bucket belongs to one thread, whose cache therefore has its latest chunks. A thread works in *rounds*:
  * it gets tasks of one table, and stages about 2.5 MiB of chunks. The main thread gives those their offsets
- * and checksums, and appends them. Files therefore still have one writer, and no gaps.
+ * and checksums, and appends them. Files therefore still have one writer, and no gaps. No memory is shared: a
+ * thread's buffer moves with each message.
  *
  * A thread can only succeed. Whatever it leaves, because its kernel declines, a file is gone or the thread
  * has died, the caller does on the main thread, which also decides whether a chunk is lost.
@@ -29,7 +30,7 @@ const threadCountMax = 4;
 /** For all threads together. */
 const cacheBytes = 16 * 1024 * 1024;
 /** Equal to the size of `output` in chunks.h. */
-const sharedBytes = 4 * 1024 * 1024;
+const bufferBytes = 4 * 1024 * 1024;
 /** The lines of one round. Their chunks usually fill it. */
 const roundLineBytesMax = 1024 * 1024;
 /** Tasks with fewer rows take a few milliseconds, so a thread would only delay them. */
@@ -60,9 +61,31 @@ type ThreadJob = {
   task: KernelTask;
 };
 
+/** Describes the first jobs, and copies as many whole lines as fit into the buffer. */
+function sentTasks(jobs: readonly ThreadJob[], buffer: Uint8Array): SentTask[] {
+  const tasks: SentTask[] = [];
+  let from = 0;
+  for (const { task } of jobs) {
+    const top = encodeStubs(task.top === null ? [] : [task.top]);
+    if (!('lines' in task)) {
+      tasks.push({ ...task, top });
+      continue;
+    }
+    const fitting = task.lines.subarray(0, roundLineBytesMax - from);
+    const lines = fitting.subarray(0, fitting.lastIndexOf(lineFeed) + 1);
+    // The kernel declines a first task without a line.
+    if (lines.length === 0 && tasks.length > 0) break;
+    buffer.set(lines, from);
+    tasks.push({ top, from, to: from + lines.length });
+    from += lines.length;
+  }
+  return tasks;
+}
+
 class KernelThread {
   readonly #data: WorkerData;
-  readonly #shared: Uint8Array;
+  /** Null while the thread has it. */
+  #buffer: Uint8Array<ArrayBuffer> | null = null;
   #worker: Worker | null = null;
   #restartAtMs = 0;
   #waiting: ThreadJob[] = [];
@@ -71,8 +94,7 @@ class KernelThread {
   #lastStart: number | null = null;
 
   constructor(ownCacheBytes: number) {
-    this.#data = { shared: new SharedArrayBuffer(sharedBytes), cacheBytes: ownCacheBytes };
-    this.#shared = new Uint8Array(this.#data.shared);
+    this.#data = { cacheBytes: ownCacheBytes };
   }
 
   add(job: ThreadJob): void {
@@ -105,19 +127,23 @@ class KernelThread {
   /** Returns the jobs that need another round. @throws StorageError */
   async #round(table: ThreadTable, jobs: readonly ThreadJob[]): Promise<readonly ThreadJob[]> {
     const offsets = jobs.map(({ task }) => (task.top ? placeOfStub(task.top)!.oldest : Infinity));
+    const buffer = this.#buffer ?? new Uint8Array(bufferBytes);
+    this.#buffer = null;
     const reply = await this.#ask({
+      buffer,
       tableId: table.id,
       separator: table.separator,
       segments: table.segments.filesFrom(Math.min(...offsets)),
-      tasks: this.#share(jobs),
+      tasks: sentTasks(jobs, buffer),
     });
     if (reply === null) return [];
+    this.#buffer = reply.buffer;
     const { stagedBytes, results } = reply;
     const chunkCount = results.reduce((sum, result) => sum + (result?.chunkCount ?? 0), 0);
     const start =
       stagedBytes === 0
         ? table.segments.end
-        : table.kernel.storeStaged(this.#shared.subarray(0, stagedBytes), chunkCount);
+        : table.kernel.storeStaged(reply.buffer.subarray(0, stagedBytes), chunkCount);
     if (start === undefined) return [];
     if (this.#worker !== null) this.#lastStart = start;
     const unfinished = jobs.slice(results.length);
@@ -131,27 +157,6 @@ class KernelThread {
     return unfinished;
   }
 
-  /** Describes the first jobs, and copies as many whole lines as fit. */
-  #share(jobs: readonly ThreadJob[]): SentTask[] {
-    const tasks: SentTask[] = [];
-    let from = 0;
-    for (const { task } of jobs) {
-      const top = encodeStubs(task.top === null ? [] : [task.top]);
-      if (!('lines' in task)) {
-        tasks.push({ ...task, top });
-        continue;
-      }
-      const fitting = task.lines.subarray(0, roundLineBytesMax - from);
-      const lines = fitting.subarray(0, fitting.lastIndexOf(lineFeed) + 1);
-      // The kernel declines a first task without a line.
-      if (lines.length === 0 && tasks.length > 0) break;
-      this.#shared.set(lines, from);
-      tasks.push({ top, from, to: from + lines.length });
-      from += lines.length;
-    }
-    return tasks;
-  }
-
   /** Null if the thread is dead. */
   #ask(request: Omit<RoundRequest, 'lastStart'>): Promise<RoundReply | null> {
     return new Promise((resolve) => {
@@ -159,7 +164,9 @@ class KernelThread {
       if (this.#worker === null) return resolve(null);
       this.#reply = resolve;
       this.#worker.ref();
-      this.#worker.postMessage({ ...request, lastStart: this.#lastStart } satisfies RoundRequest);
+      this.#worker.postMessage({ ...request, lastStart: this.#lastStart } satisfies RoundRequest, [
+        request.buffer.buffer,
+      ]);
       this.#lastStart = null;
     });
   }

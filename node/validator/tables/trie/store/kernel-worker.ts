@@ -22,16 +22,17 @@ const stagedBytesMax = 2.5 * 1024 * 1024;
 /** The tables whose chunks stay in the cache. */
 const tableCountMax = 256;
 
-/** `shared` has the lines of a round, and then its staged chunks. Only one side uses it at a time. */
-export type WorkerData = { readonly shared: SharedArrayBuffer; readonly cacheBytes: number };
+export type WorkerData = { readonly cacheBytes: number };
 
-/** `top` is an encoded stub, or empty. `from` and `to` are the place of the lines in the shared bytes. */
+/** `top` is an encoded stub, or empty. `from` and `to` are the place of the lines in the buffer. */
 export type SentTask = { readonly top: Uint8Array } & (
   | { readonly from: number; readonly to: number }
   | { readonly below: number; readonly countMax: number }
 );
 
 export type RoundRequest = {
+  /** It comes with the lines, and goes back with the staged chunks, so that no round allocates one. */
+  readonly buffer: Uint8Array<ArrayBuffer>;
   /** The offset at which the chunks of the last round were stored; null if they were not. */
   readonly lastStart: number | null;
   readonly tableId: number;
@@ -41,13 +42,12 @@ export type RoundRequest = {
 };
 
 export type RoundReply = {
+  readonly buffer: Uint8Array<ArrayBuffer>;
   readonly stagedBytes: number;
   /** For the first tasks, and at least one. Null if the kernel has declined. */
   readonly results: readonly ((Omit<TaskProgress, 'top'> & { readonly top: Uint8Array }) | null)[];
 };
 
-const { shared: sharedBuffer, cacheBytes } = workerData as WorkerData;
-const shared = new Uint8Array(sharedBuffer);
 const files = new RoundFiles();
 const kernels = recent<TrieKernel>(tableCountMax);
 /** What the last round has left in the kernel. */
@@ -60,14 +60,17 @@ function kernelOf({ tableId, separator }: RoundRequest): TrieKernel {
   return kernel;
 }
 
-function taskOf(sent: SentTask): KernelTask {
+function taskOf(sent: SentTask, buffer: Uint8Array): KernelTask {
   const top = decodeStubs(sent.top)[0] ?? null;
-  return 'from' in sent ? { top, lines: shared.subarray(sent.from, sent.to) } : { ...sent, top };
+  return 'from' in sent ? { top, lines: buffer.subarray(sent.from, sent.to) } : { ...sent, top };
 }
 
 /** Works on a task until it is done, or the round has staged enough. */
-function advance(round: NonNullable<typeof last>, sent: SentTask): RoundReply['results'][number] {
-  let task = taskOf(sent);
+function advance(
+  round: NonNullable<typeof last>,
+  whole: KernelTask,
+): RoundReply['results'][number] {
+  let task = whole;
   files.readsAheadBelow = 'below' in task ? task.below : 0;
   let lineBytes = 0;
   let chunkCount = 0;
@@ -83,16 +86,19 @@ function advance(round: NonNullable<typeof last>, sent: SentTask): RoundReply['r
 }
 
 function runRound(request: RoundRequest): RoundReply {
+  const { buffer } = request;
   if (request.lastStart !== null) last!.kernel.cacheStaged(last!.staged.length, request.lastStart);
   last = { kernel: kernelOf(request), staged: new Uint8Array(0) };
   files.segments = request.segments;
   const results: RoundReply['results'][number][] = [];
   for (const sent of request.tasks)
-    if (last.staged.length < stagedBytesMax) results.push(advance(last, sent));
+    if (last.staged.length < stagedBytesMax) results.push(advance(last, taskOf(sent, buffer)));
   files.close();
-  shared.set(last.staged);
-  return { stagedBytes: last.staged.length, results };
+  buffer.set(last.staged);
+  return { buffer, stagedBytes: last.staged.length, results };
 }
 
-limitKernelCache(cacheBytes);
-parentPort!.on('message', (request: RoundRequest) => parentPort!.postMessage(runRound(request)));
+limitKernelCache((workerData as WorkerData).cacheBytes);
+parentPort!.on('message', (request: RoundRequest) => {
+  parentPort!.postMessage(runRound(request), [request.buffer.buffer]);
+});

@@ -47,11 +47,11 @@ let onRound: (worker: Worker) => void;
 beforeEach(() => {
   roundCount = 0;
   onRound = () => {};
-  vi.spyOn(Worker.prototype, 'postMessage').mockImplementation(function (this: Worker, message) {
+  vi.spyOn(Worker.prototype, 'postMessage').mockImplementation(function (this: Worker, ...given) {
     workers.add(this);
     roundCount++;
     onRound(this);
-    postMessage.call(this, message);
+    postMessage.apply(this, given);
   });
 });
 afterEach(() => vi.restoreAllMocks());
