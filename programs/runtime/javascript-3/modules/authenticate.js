@@ -17,20 +17,22 @@ const depthMax = 32;
 /** Authenticator data begins with the hash of the relying party, the flags and a counter. */
 const authenticator = { flagsAt: 64, digitsMin: 74, userPresent: 1 };
 const nonceForm = /^[\w-]{1,64}$/;
-const base64Letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
+const base64Codes = utf8ToBytes('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_');
+const challengeLength = 43;
+const { fromCharCode } = String;
 
 const otherRequest =
   'the signature is wrong: the request was altered, or signed for another table or before this one was created';
 
 const hexOf = (buffer) => compiled(toHex, buffer, null, null);
-const hashOf = (buffer) => hexOf(compiled(sha256, buffer, null, null));
+const digestOf = (buffer) => compiled(sha256, buffer, null, null);
 const isLowercaseHex = (text) => hexOf(compiled(fromHex, text, null, null)) === text;
 
-/** The engine passes a string only up to its first NUL. */
+/** The engine passes a string only up to its first NUL, which neither JSON nor hexadecimal can contain. */
+const bufferWithoutNul = (text) => compiled(fromText, text.toWellFormed(), null, null);
 const bufferOf = (text) =>
-  text.includes('\0')
-    ? utf8ToBytes(text).buffer
-    : compiled(fromText, text.toWellFormed(), null, null);
+  text.includes('\0') ? utf8ToBytes(text).buffer : bufferWithoutNul(text);
+const hashOf = (buffer) => hexOf(digestOf(buffer));
 
 /** Parsing deeper JSON could trap, and the writer would pay the message's whole fuel limit. */
 function isShallow(text) {
@@ -60,19 +62,23 @@ function parsed(text, runtime) {
   }
 }
 
-/** A hash in base64url, without padding. */
-function challengeOf(hash) {
-  const digits = `${hash}00`;
-  let text = '';
-  for (let at = 0; at < hash.length; at += 6) {
-    const bits = parseInt(digits.slice(at, at + 6), 16);
-    text += `${base64Letters[bits >> 18]}${base64Letters[(bits >> 12) & 63]}${base64Letters[(bits >> 6) & 63]}${base64Letters[bits & 63]}`;
+/** A digest in base64url, without padding. It makes only one string, because each costs an allocation. */
+function challengeOf(digest) {
+  const bytes = new Uint8Array(digest);
+  const codes = [];
+  for (let at = 0, to = 0; at < 32; at += 3) {
+    const bits = (bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2];
+    codes[to++] = base64Codes[bits >> 18];
+    codes[to++] = base64Codes[(bits >> 12) & 63];
+    codes[to++] = base64Codes[(bits >> 6) & 63];
+    codes[to++] = base64Codes[bits & 63];
   }
-  return text.slice(0, -1);
+  codes.length = challengeLength;
+  return fromCharCode.apply(null, codes);
 }
 
 /** Checks an assertion as in section 7.2 of WebAuthn, and returns the bytes that the passkey has signed. */
-function assertedDigits({ authenticatorData, clientData }, id, passkeys, refuse, runtime) {
+function assertedDigits({ authenticatorData, clientData }, digest, passkeys, refuse, runtime) {
   if (passkeys === undefined)
     refuse('this program does not accept passkeys, because runSigned has no option passkeys');
   const { relyingParty, origins } = passkeys;
@@ -85,7 +91,7 @@ function assertedDigits({ authenticatorData, clientData }, id, passkeys, refuse,
     isLowercaseHex(authenticatorData) &&
     client?.type === 'webauthn.get';
   if (!isAssertion) refuse('expected the authenticatorData and clientData of an assertion');
-  if (client.challenge !== challengeOf(id)) refuse(otherRequest);
+  if (client.challenge !== challengeOf(digest)) refuse(otherRequest);
   if (!authenticatorData.startsWith(hashOf(bufferOf(relyingParty))))
     refuse(`the passkey does not belong to ${relyingParty}`);
   if (!origins.includes(client.origin))
@@ -97,7 +103,7 @@ function assertedDigits({ authenticatorData, clientData }, id, passkeys, refuse,
   const { flagsAt, userPresent } = authenticator;
   if ((parseInt(authenticatorData.slice(flagsAt, flagsAt + 2), 16) & userPresent) === 0)
     refuse('the user was not present when the passkey signed');
-  return authenticatorData + hashOf(bufferOf(clientData));
+  return authenticatorData + hashOf(bufferWithoutNul(clientData));
 }
 
 /** Refuses the message unless it is a request for this table with a valid signature. */
@@ -110,7 +116,8 @@ export function authenticate(signed, { table, createdMs, key, refuse }, passkeys
     publicKey.length === keyDigitsByKind[kind] &&
     typeof signature === 'string' &&
     signature.length === signatureDigits &&
-    isLowercaseHex(publicKey + signature) &&
+    isLowercaseHex(publicKey) &&
+    isLowercaseHex(signature) &&
     Number.isSafeInteger(deadlineMs) &&
     deadlineMs >= 0 &&
     typeof nonce === 'string' &&
@@ -121,11 +128,11 @@ export function authenticate(signed, { table, createdMs, key, refuse }, passkeys
   // Only the last field can contain a line feed, so the text has one reading.
   const fields = [table, createdMs, kind, publicKey, deadlineMs, nonce, bodyText, key];
   const text = bufferOf(`anwansi request 1\n${fields.join('\n')}`);
-  const id = hashOf(text);
+  const digest = digestOf(text);
   const covered =
-    kind === 'passkey' ? assertedDigits(signed, id, passkeys, refuse, runtime) : hexOf(text);
+    kind === 'passkey' ? assertedDigits(signed, digest, passkeys, refuse, runtime) : hexOf(text);
   if (!isValidSignature(kind === 'ed25519' ? kind : 'p256', publicKey, signature, covered))
     refuse(otherRequest);
-  const signer = hashOf(bufferOf(`anwansi signer 1\n${kind}\n${publicKey}`));
-  return { id, request: { body, signer, deadlineMs } };
+  const signer = hashOf(bufferWithoutNul(`anwansi signer 1\n${kind}\n${publicKey}`));
+  return { id: hexOf(digest), request: { body, signer, deadlineMs } };
 }
