@@ -36,6 +36,7 @@ import {
 
 const userCount = 1_000;
 const fuelKeyCount = 20;
+const sweepSlackCount = 2_048;
 const lifetimeMs = 3_600_000;
 const warmUpShare = 1 / 4;
 /** Transfers in one run. In the release's example, a user can have only one in flight. */
@@ -132,7 +133,9 @@ function paymentsOf(users: readonly BenchUser[], keyOf: (user: BenchUser) => str
         if (key.startsWith(`${markerPrefix}00000000`)) expiredCount++;
         else count++;
       }
-      if (expiredCount > serial) throw new Error(`${expiredCount} expired markers are left`);
+      // One request in 128 removes markers, so a short run can have none that does.
+      if (expiredCount > serial + sweepSlackCount)
+        throw new Error(`${expiredCount} expired markers are left`);
       const expected = users.length + (hasMarkers ? serial : 0);
       if (count !== expected) throw new Error(`there are ${count} rows, not ${expected}`);
     },
