@@ -15,11 +15,11 @@ import {
   moveEntries,
   type SliceRange,
 } from './indexes.ts';
+import { parserOf, type ValueParser } from './inputs.ts';
 import { idOfKey, indexStatePrefix, settingsKey, sliceCount, sliceOf } from './keys.ts';
 import { type Refuser, refusalText } from './refusals.ts';
 import { settingsRules } from './rows.ts';
-import { parserOf, type ValueParser } from './schemas.ts';
-import { type StoredText, sorted } from './stored.ts';
+import { type StoredText, sorted, type ValueFunctions } from './stored.ts';
 import type { TableDefinition, TableOperation } from './types.ts';
 
 /** The context that the runtime gives to `step`. It is one object for all messages of a call. */
@@ -186,7 +186,7 @@ function deliver({ context, collections }: StepState, row: unknown, message: unk
   return message === null ? nextState(stored) : nextState(stored ?? {}, message as SliceRange);
 }
 
-export function stepOf({ data, operations }: TableDefinition, textOf: StoredText): PlainStep {
+export function stepOf({ data, operations }: TableDefinition, values: ValueFunctions): PlainStep {
   /** A line is refused alone. A message for each row is atomic, so its refusal fails the batch. */
   const refuse: Refuser = (code, text) => {
     if (!state.context.isEach) return state.context.refuse(refusalText(code, text));
@@ -197,19 +197,19 @@ export function stepOf({ data, operations }: TableDefinition, textOf: StoredText
     collections: new Map(
       Object.entries(data.rows).map(([name, one]) => [
         name,
-        collectionRules(name, one, refuse, textOf),
+        collectionRules(name, one, refuse, values),
       ]),
     ),
     operations: new Map(
       Object.entries(operations).map(([name, one]) => [
         name,
-        { ...one, parse: parserOf(one.input, 'input', 'invalid-input', refuse) },
+        { ...one, parse: parserOf(one.input, 'input', 'invalid-input', refuse, values.copy) },
       ]),
     ),
-    parseSettings: settingsRules(data, refuse, textOf).read,
+    parseSettings: settingsRules(data, refuse, values).read,
     refuse,
     ownRefuse: taking(2, 'refuse', refuse),
-    textOf,
+    textOf: values.storedText,
     context: null as never,
     sent: new Map(),
     hasSentSlices: false,

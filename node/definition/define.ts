@@ -4,7 +4,8 @@
  *
  * - `program.ts` turns a definition into `transact`, and `bulk.ts` into `step`.
  * - `rows.ts` is the `db` of an operation. `indexes.ts`, `events.ts` and `ids.ts` keep the other rows.
- * - `stored.ts` takes rows through their schemas, and `schemas.ts` inputs and events.
+ * - `stored.ts` takes rows through their schemas, and `inputs.ts` inputs and events. `patterns.ts` lets compiled
+ *   code stand in for simple schemas.
  * - `keys.ts` has all keys, and `list.ts` reads a page of an index. Clients use both on proved rows.
  *
  * The build bundles this folder into programs from its source, so it imports nothing else. Its code is part of

@@ -1,8 +1,8 @@
 /** Appends events to their streams. Their numbers have no gaps, so a reader knows if one is gone. */
 import { demand, taking } from './checks.ts';
+import { parserOf } from './inputs.ts';
 import { eventKey, streamKey } from './keys.ts';
 import type { RunningCall } from './runtime.ts';
-import { parserOf } from './schemas.ts';
 import type { DataDeclaration } from './types.ts';
 
 /** The numbers of the stored events. */
@@ -21,7 +21,7 @@ export function emitterOf(
   const parsers = new Map(
     Object.entries(events).map(([name, { schema }]) => [
       name,
-      parserOf(schema, name, 'invalid-row', call.refuse),
+      parserOf(schema, name, 'invalid-row', call.refuse, call.runtime.copy),
     ]),
   );
   const open = (stream: string): RunningCall['emitted'][number] => {

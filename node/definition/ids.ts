@@ -79,8 +79,8 @@ export function runOnce(
   { caller, id, createdMs, digest, lifetimeMs }: IdentifiedCall,
   run: () => unknown,
 ): CallReply {
-  const { rows, timeMs, refuse } = call;
-  if (typeof id !== 'string' || !idPattern.test(id))
+  const { rows, timeMs, refuse, runtime } = call;
+  if (typeof id !== 'string' || !(runtime.isId(id) || idPattern.test(id)))
     return refuse('invalid-input', 'an id has 1 to 64 letters, digits or _.:@-');
   if (typeof createdMs !== 'number' || !Number.isInteger(createdMs))
     return refuse('invalid-input', 'an id needs createdMs, in whole milliseconds since 1970');
@@ -96,7 +96,9 @@ export function runOnce(
     refuse('may-have-run', 'createdMs is older than the lifetime of ids');
   const reply = run();
   rows.set(key, { createdMs, digest, reply });
-  const isShort = fitsBytes(JSON.stringify(reply), replyBytesMax);
+  const isShort =
+    runtime.jsonWithin(reply, replyBytesMax) !== undefined ||
+    fitsBytes(JSON.stringify(reply), replyBytesMax);
   demand(isShort, 'the reply of a call with an id can have at most 1 KiB');
   const isSweeping = digest < '02';
   if (isSweeping) removeExpired(call, caller, lifetimeMs);

@@ -6,8 +6,9 @@
  */
 import { demand } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
+import type { SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
-import { type StoredText, storedValues } from './stored.ts';
+import { storedValues, type ValueFunctions } from './stored.ts';
 import type { CollectionDeclaration, IndexFunctions } from './types.ts';
 
 export type IndexKind = 'group' | 'sort' | 'group and sort' | 'id';
@@ -31,6 +32,7 @@ export function builtSlices(state: IndexState, index: string, kind: IndexKind): 
 /** The rules of one collection, which transactions and bulk operations share. */
 export type CollectionRules = {
   readonly hasIndexes: boolean;
+  readonly patterns: SchemaPatterns;
   /** What an operation sees of a stored row. Refuses the call if the row does not have its type. */
   readonly read: (key: string, stored: unknown) => unknown;
   /** The row to store for what an operation has given. `storedOf` returns the row that it replaces, or null. */
@@ -43,51 +45,71 @@ export type CollectionRules = {
   readonly nextState: (state: IndexState | null, built?: SliceRange) => IndexState;
 };
 
+/** Returns the function that computes the key of a row's entry. That throws if the key cannot be stored. */
+function entryMaker(
+  collection: string,
+  index: string,
+  { group: groupOf, sort: sortOf }: IndexFunctions<unknown>,
+): (id: string, row: unknown) => string | null {
+  // Most updates keep their entries, so the same key is wanted twice in a row.
+  const last = { id: '', group: null as unknown, value: null as unknown, key: '' };
+  return (id, row) => {
+    if (row === null) return null;
+    const group = groupOf === undefined ? shardOf(id) : groupOf(row, id);
+    if (group == null) return null;
+    const isSameGroup = id === last.id && group === last.group;
+    const prefix = isSameGroup ? null : groupPrefix(collection, index, group);
+    const value = sortOf === undefined ? '' : sortOf(row, id);
+    if (value == null) return null;
+    if (isSameGroup && value === last.value) return last.key;
+    const start = prefix ?? groupPrefix(collection, index, group);
+    const key = sortOf === undefined ? start + id : `${start}${sortText(value)} ${id}`;
+    demand(isStorable(key), 'the key exceeds 200 bytes, or splits a character');
+    last.id = id;
+    last.group = group;
+    last.value = value;
+    last.key = key;
+    return key;
+  };
+}
+
 export function collectionRules(
   name: string,
   { schema, indexes }: CollectionDeclaration,
   refuse: Refuser,
-  textOf: StoredText,
+  values: ValueFunctions,
 ): CollectionRules {
   const names = Object.keys(indexes).sort();
-  const { read, write } = storedValues(schema, name, textOf);
+  const { patterns, read, write } = storedValues(schema, name, values);
   const invalid = (text: string): never => refuse('invalid-row', text);
-  const entryKey = (index: string, id: string, row: unknown): string | null => {
-    if (row === null) return null;
-    const { group: groupOf, sort: sortOf } = indexes[index] as IndexFunctions<unknown>;
-    const group = groupOf === undefined ? shardOf(id) : groupOf(row, id);
-    if (group == null) return null;
-    const prefix = groupPrefix(name, index, group);
-    if (sortOf === undefined) return prefix + id;
-    const value = sortOf(row, id);
-    return value == null ? null : `${prefix}${sortText(value)} ${id}`;
-  };
-  const storableKey: typeof entryKey = (index, id, row) => {
-    const key = entryKey(index, id, row);
-    demand(key === null || isStorable(key), 'the key exceeds 200 bytes, or splits a character');
-    return key;
-  };
+  const makers = names.map((index) =>
+    entryMaker(name, index, indexes[index] as IndexFunctions<unknown>),
+  );
   return {
     hasIndexes: names.length > 0,
+    patterns,
     read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
-    entriesFor: (id, row) =>
-      names.map((index) => {
+    entriesFor: (id, row) => {
+      const keys = [];
+      try {
+        for (let at = 0; at < makers.length; at++) keys[at] = makers[at]!(id, row);
+      } catch (thrown) {
+        invalid(`${name}.${names[keys.length]}: ${Object(thrown).message}`);
+      }
+      return keys;
+    },
+    storedEntries: (id, row) => {
+      const keys = [];
+      for (let at = 0; at < makers.length; at++)
         try {
-          return storableKey(index, id, row);
-        } catch (thrown) {
-          return invalid(`${name}.${index}: ${Object(thrown).message}`);
-        }
-      }),
-    storedEntries: (id, row) =>
-      names.map((index) => {
-        try {
-          return storableKey(index, id, row);
+          keys[at] = makers[at]!(id, row);
         } catch {
-          return null;
+          keys[at] = null;
         }
-      }),
+      return keys;
+    },
     nextState: (state, { from, to } = { from: 0, to: 0 }) => {
       const entries = names.map((index) => {
         const by = indexKindOf(indexes[index]!);

@@ -3,11 +3,11 @@ import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
 import { demand, hasOnly, taking } from './checks.ts';
 import { emitterOf, removeExpiredEvents } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
+import { parserOf } from './inputs.ts';
 import { settingsKey } from './keys.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
 import { databasesOf } from './rows.ts';
 import type { PlainRows, RunningCall, RuntimeFunctions } from './runtime.ts';
-import { parserOf } from './schemas.ts';
 import type { OperationKind, TableDefinition, TableOperation } from './types.ts';
 
 /** The context that the runtime gives to `transact`. */
@@ -45,6 +45,7 @@ export type PreparedBulk = { readonly collection: string; readonly settings: unk
 
 /** 128 bits. Only a caller's own messages are compared, so a collision could harm nobody else. */
 const digestLength = 32;
+const messageBytesMax = 16_384;
 
 const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
   transaction: ['input', 'id', 'createdMs'],
@@ -66,7 +67,7 @@ type MessageHandler = (message: Record<string, unknown>, context: PlainContext) 
 function handlersFor(
   call: RunningCall,
   { data, options: { ids = {}, passkeys } }: TableDefinition,
-  { runSigned, hashJson }: ProvidedFunctions,
+  { runSigned, hashJson, jsonWithin }: ProvidedFunctions,
 ): (operation: TableOperation) => MessageHandler {
   const { lifetimeMs = idLifetimeMsDefault } = ids;
   const { reading, writing: db } = databasesOf(call, data);
@@ -79,7 +80,13 @@ function handlersFor(
     ids.caller ? ids.caller({ db: reading as never, table, timeMs, refuse, writer }) : writer;
 
   return (operation) => {
-    const parse = parserOf(operation.input, 'input', 'invalid-input', call.refuse);
+    const parse = parserOf(
+      operation.input,
+      'input',
+      'invalid-input',
+      call.refuse,
+      call.runtime.copy,
+    );
     const run = (context: object, input: unknown): unknown => {
       const reply = operation.run!(context, parse(input)) ?? null;
       if (call.emitted.length > 0) removeExpiredEvents(call, data);
@@ -94,7 +101,9 @@ function handlersFor(
           const isOwner = plain.owners.includes(writer);
           const context = { db, table, timeMs, refuse, emit, writer, isOwner };
           if (id === undefined && createdMs === undefined) return { reply: run(context, input) };
-          const text = JSON.stringify([plain.key, id, createdMs, input]);
+          // The host has sorted the fields of the input, so both give the same text.
+          const parts = [plain.key, id, createdMs, input];
+          const text = jsonWithin(parts, messageBytesMax) ?? JSON.stringify(parts);
           const digest = hashJson(text).slice(0, digestLength);
           const identified = { caller: callerOf(plain), id, createdMs, digest, lifetimeMs };
           return runOnce(call, identified, () => run(context, input));
@@ -138,7 +147,7 @@ export function programOfDefinition(
     rows: null as never,
     table: '',
     timeMs: 0,
-    written: [],
+    number: 0,
     emitted: [],
     refuse,
     runtime: provided,
@@ -155,7 +164,7 @@ export function programOfDefinition(
     call.rows = rows;
     call.table = context.table;
     call.timeMs = context.timeMs;
-    call.written = [];
+    call.number++;
     call.emitted = [];
     const { key } = context;
     if (key === '$describe') return { reply: outlineOf(definition) };
@@ -165,5 +174,5 @@ export function programOfDefinition(
     const fields = messageFields[kind].join(', ');
     return refuse('invalid-input', `the message of the ${kind} ${key} must be { ${fields} }`);
   };
-  return { transact, step: stepOf(definition, provided.storedText) };
+  return { transact, step: stepOf(definition, provided) };
 }

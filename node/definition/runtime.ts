@@ -1,7 +1,8 @@
 /** What a definition gets from the runtime, in `programs/runtime/javascript-3/`. */
 import type { KeyedValue, KeyOrder, RangeRead } from './list.ts';
+import type { ValuePattern } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
-import type { StoredText } from './stored.ts';
+import type { ValueFunctions } from './stored.ts';
 
 /** The `db` that the runtime gives to `transact`. */
 export type PlainRows = {
@@ -10,10 +11,20 @@ export type PlainRows = {
   readonly range: (prefix: string, options: { from: string; limit: number }) => KeyedValue[];
 };
 
-/** `cleanup.js` explains all but the first two. */
-export type RuntimeFunctions = {
-  readonly storedText: StoredText;
+export type RuntimeFunctions = ValueFunctions & {
   readonly compare: KeyOrder;
+  /** The JSON of a row, or `null`. */
+  readonly rowText: (key: string) => string;
+  /** These two decline with undefined, for a row that does not match and for an id that needs an escape. */
+  readonly readRow: (key: string, pattern: ValuePattern) => unknown;
+  readonly lineOf: (key: string, pattern: ValuePattern, row: unknown) => string | undefined;
+  /** JSON with sorted fields and at most this many bytes. It declines if a name is an index, and can always decline. */
+  readonly jsonWithin: (value: unknown, bytes: number) => string | undefined;
+  /** Whether a value is the valid id of a call, unless it declines. */
+  readonly isId: (id: unknown) => true | undefined;
+  /** Writes a row, given the result of `lineOf`. */
+  readonly setLine: (key: string, line: string) => void;
+  /** `cleanup.js` explains this and the next three. */
   readonly spareKeys: (wanted: number) => number;
   readonly timeOf: (key: string) => number;
   readonly removeNumbered: (prefix: string, first: number, count: number) => void;
@@ -27,8 +38,8 @@ export type RunningCall = {
   rows: PlainRows;
   table: string;
   timeMs: number;
-  /** The collections whose index state this call has updated. */
-  written: string[];
+  /** Differs from that of the previous call, which shares this object if the source runs. */
+  number: number;
   /** The streams that this call has emitted to, with the number of their last event before it. */
   emitted: { readonly stream: string; readonly lastBefore: number; first: number; last: number }[];
   readonly refuse: Refuser;

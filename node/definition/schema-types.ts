@@ -14,7 +14,7 @@ export const schemaCountMax = 1_000;
 const depthMax = 24;
 
 /** A schema of Valibot, or the definition of one of Zod. Each library uses some of these names. */
-type SchemaParts = {
+export type SchemaParts = {
   readonly type?: string;
   readonly kind?: string;
   readonly pipe?: readonly SchemaParts[];
@@ -29,7 +29,7 @@ type SchemaParts = {
   Readonly<Partial<Record<'entries' | 'shape', Readonly<Record<string, StandardSchema>>>>> &
   Readonly<Partial<Record<'rest' | 'catchall' | 'in' | 'out' | 'left' | 'right', StandardSchema>>>;
 
-function partsOf(schema: StandardSchema): SchemaParts {
+export function partsOf(schema: StandardSchema): SchemaParts {
   const { vendor } = Object(schema['~standard']);
   if (vendor === 'valibot') return schema as SchemaParts;
   return (vendor === 'zod' && Object(schema)._zod?.def) || {};
@@ -48,7 +48,7 @@ const primitives = ['string', 'number', 'boolean'];
 /** The transformations of Valibot that keep a value's type. */
 const typeKeeping = /^(brand|flavor|readonly|normalize|trim(_start|_end)?|to_(lower|upper)_case)$/;
 
-function keepsType({ type: own, pipe, checks = [] }: SchemaParts): boolean {
+export function keepsType({ type: own, pipe, checks = [] }: SchemaParts): boolean {
   // A check of Zod keeps the type, but this one could reorder an array, which a write would not notice.
   const overwrites = checks.some(({ _zod }) => _zod.def.check === 'overwrite');
   if (overwrites && !primitives.includes(own!)) return false;

@@ -1,6 +1,5 @@
-/** Runs a schema of any library, and turns its issues into refusals. */
+/** Runs a schema of any library, and describes its issues. */
 import { DefinitionMistake } from './checks.ts';
-import type { BuiltInRefusal, Refuser } from './refusals.ts';
 import { innerSchemas, schemaCountMax } from './schema-types.ts';
 import type { SchemaIssue, SchemaResult, StandardSchema } from './types.ts';
 
@@ -62,33 +61,4 @@ export function issueText(subject: string, [issue]: readonly SchemaIssue[]): str
   const { path = [], message } = issue!;
   const names = path.map((part) => String(typeof part === 'object' ? part.key : part));
   return `${[subject, ...names].join('.')}: ${message}`;
-}
-
-/** Returns the schema's output, or refuses the call. */
-export type ValueParser = (value: unknown) => unknown;
-
-/** Callers use null and undefined for each other, so each counts as the other if the schema has no use for it. */
-function resultOfNothing(run: SchemaRun, given: null | undefined): SchemaResult {
-  const own = run(given);
-  const isAccepted = own.issues === undefined;
-  if (isAccepted && (given === null || own.value !== undefined)) return own;
-  const other = run(given === null ? undefined : null);
-  if (other.issues !== undefined) return own;
-  return isAccepted && other.value !== null ? own : other;
-}
-
-/** Parses an input or an event. One that is omitted gets its default, whatever the schema makes of null. */
-export function parserOf(
-  schema: StandardSchema | undefined,
-  subject: string,
-  code: BuiltInRefusal,
-  refuse: Refuser,
-): ValueParser {
-  const run = schemaRunOf(schema, subject);
-  return (value) => {
-    const result = value == null ? resultOfNothing(run, value) : run(value);
-    return result.issues === undefined
-      ? result.value
-      : refuse(code, issueText(subject, result.issues));
-  };
 }

@@ -5,12 +5,21 @@
  * add defaults to a stored value, but must not change it, and the fields that it does not know stay.
  */
 import { isRecord } from './checks.ts';
-import { typeCheckOf } from './schema-types.ts';
+import { patternsOf, type SchemaPatterns, type ValuePattern } from './patterns.ts';
+import { type TypeCheck, typeCheckOf } from './schema-types.ts';
 import { issueText, probe, schemaRunOf } from './schemas.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
 /** A value as a table would store it, or null if it cannot. A client, which only reads, always says null. */
 export type StoredText = (value: unknown) => string | null;
+
+/** The last two are shortcuts, which can always decline with undefined. */
+export type ValueFunctions = {
+  readonly storedText: StoredText;
+  readonly matches: (value: unknown, pattern: ValuePattern | null) => true | undefined;
+  /** Copies a value that matches, as its schema would. */
+  readonly copy: (value: unknown, pattern: ValuePattern | null) => unknown;
+};
 
 type FieldPath = readonly (string | number)[];
 
@@ -83,6 +92,7 @@ function textsAt(row: unknown, [name, ...rest]: FieldPath): string[] {
 }
 
 export type StoredValues = {
+  readonly patterns: SchemaPatterns;
   /** Returns a stored value with its defaults, and never changes its argument. */
   readonly read: (stored: unknown, key: string, refuse: (text: string) => never) => unknown;
   /** Returns the value to store. `storedOf` returns the value that it replaces, or null. */
@@ -94,14 +104,23 @@ export type StoredValues = {
   ) => unknown;
 };
 
+/** Transactions and bulk operations share these, because each message pays for the memory of both. */
+const knownChecks = new WeakMap<StandardSchema, TypeCheck>();
+
+function sharedTypeCheck(schema: StandardSchema): TypeCheck {
+  if (!knownChecks.has(schema)) knownChecks.set(schema, typeCheckOf(schema, probe));
+  return knownChecks.get(schema)!;
+}
+
 /** @param subject - The name of the collection, or `settings`. */
 export function storedValues(
   schema: StandardSchema | undefined,
   subject: string,
-  textOf: StoredText,
+  { storedText: textOf, matches, copy }: ValueFunctions,
 ): StoredValues {
+  const patterns = patternsOf(schema);
   const run = schemaRunOf(schema, subject);
-  const hasType = schema === undefined ? () => false : typeCheckOf(schema, probe);
+  const hasType = schema === undefined ? () => false : sharedTypeCheck(schema);
   const changeText = (key: string, path: FieldPath): string =>
     `the schema would change the stored value of ${[key, ...path].join('.')}`;
 
@@ -128,7 +147,7 @@ export function storedValues(
   };
 
   const read: StoredValues['read'] = (stored, key, refuse) => {
-    if (hasType(stored)) return stored;
+    if (matches(stored, patterns.typed) || hasType(stored)) return stored;
     const text = textOf(stored);
     // A schema may change its argument.
     const result = run(text === null ? sorted(stored) : JSON.parse(text));
@@ -147,6 +166,8 @@ export function storedValues(
   };
 
   const write: StoredValues['write'] = (given, key, storedOf, refuse) => {
+    const copied = copy(given, patterns.exact);
+    if (copied !== undefined) return copied;
     const givenText = textOf(given);
     const result = run(given);
     if (result.issues !== undefined) return refuse(issueText(subject, result.issues));
@@ -183,5 +204,5 @@ export function storedValues(
     return withUnknown(input, result.value, isUnknown, refuseAt);
   };
 
-  return { read, write };
+  return { patterns, read, write };
 }

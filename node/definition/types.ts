@@ -85,6 +85,8 @@ export type IndexPage<Row> = {
 
 export type CollectionReader<C extends CollectionDeclaration> = {
   readonly get: (id: string) => SchemaOutput<C['schema']> | null;
+  /** The row of each id, in the same order. */
+  readonly getMany: (ids: readonly string[]) => (SchemaOutput<C['schema']> | null)[];
   readonly list: <Name extends keyof C['indexes'] & string>(
     index: Name,
     ...options: ListArguments<C['indexes'][Name]>

@@ -17,6 +17,7 @@ import { type EngineLibraryName, libraries } from './libraries.ts';
 import { promiseWatch } from './promises.ts';
 import { cryptoModule } from './provided-modules.ts';
 import { runtimeScript } from './runtime-script.ts';
+import { collectCycles, dropSources, isProvidedBy } from './trim-heap.ts';
 
 /**
  * `now` is evaluated during the build, and `later` during calls. If both are set, `now` provides
@@ -206,11 +207,14 @@ async function loadRuntime(
   return kit;
 }
 
+const isTrimmed = ({ transacts, runtime }: ScriptSetting): boolean => transacts && runtime > 2;
+
 /** An engine that is ready to evaluate these scripts. */
 async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: ScriptSetting) {
   const opened = openContext(engine);
   const { c, context, readText, newText, property, call } = opened;
   const kit = await loadRuntime(opened, engine, setting);
+  if (isTrimmed(setting)) dropSources(opened, () => true);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
   const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
@@ -321,6 +325,11 @@ export async function evaluate(
             ...(now === null ? ['combine', 'render', 'transact'] : []),
           ],
         };
+  if (isTrimmed(setting) && now !== null) {
+    refuel();
+    collectCycles(ready);
+    dropSources(ready, isProvidedBy(now));
+  }
   const image = new Uint8Array(memory.buffer);
   // Clear the leftovers of earlier calls from the stack.
   image.fill(0, heapAt - stackBytes, heapAt);

@@ -18,8 +18,12 @@ function timeOf(value: unknown): number {
   return numberAt(rest);
 }
 
-export function nativeOf(read: RowReader): (...given: NativeArguments) => string | number {
+export function nativeOf(
+  read: RowReader,
+): (...given: NativeArguments) => string | number | undefined {
   return (...given) => {
+    // A number selects a shortcut. All of them decline, so the source is the reference for their results.
+    if (typeof given[0] === 'number') return undefined;
     if (given.length === 1) return timeOf(JSON.parse(read(given[0])));
     if (given.length === 2) return compareBytes(utf8(given[0]), utf8(given[1]));
     const [request, limit, removedMax, timeAt, keptFromMs] = given;

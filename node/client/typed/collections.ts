@@ -3,7 +3,7 @@ import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
 import { groupPrefix, isStorable, rowKey } from '../../definition/keys.ts';
 import { type ListedCollection, listRows } from '../../definition/list.ts';
 import type { Refuser } from '../../definition/refusals.ts';
-import { type StoredValues, storedValues } from '../../definition/stored.ts';
+import { type StoredValues, storedValues, type ValueFunctions } from '../../definition/stored.ts';
 import type { AnyListOptions, CollectionDeclaration, IndexGroup } from '../../definition/types.ts';
 import type { OpenedVersion, RecencyOptions, TableAccess } from './access.ts';
 import { takingAtMost } from './calls.ts';
@@ -11,6 +11,12 @@ import { RefusalError } from './errors.ts';
 import { answerReads, openRecent, readRows } from './reads.ts';
 
 const compare = (a: string, b: string): number => compareBytes(utf8(a), utf8(b));
+
+const withoutRuntime: ValueFunctions = {
+  storedText: () => null,
+  matches: () => undefined,
+  copy: () => undefined,
+};
 
 export function collectionOf(
   access: TableAccess,
@@ -22,7 +28,7 @@ export function collectionOf(
   };
   let values: StoredValues | undefined;
   const read = (key: string, stored: unknown): unknown =>
-    (values ??= storedValues(schema, name, () => null)).read(stored, key, (reason) =>
+    (values ??= storedValues(schema, name, withoutRuntime)).read(stored, key, (reason) =>
       refuse('invalid-row', reason),
     );
   /** Runtime 2 accepts rows that do not match their schema, so its readers get them as they are stored. */

@@ -46,48 +46,67 @@ function checkedRange(prefix, options, separator) {
   return { from, limit };
 }
 
+/** The line of output that writes a row, from the JSON of its key and of its value. */
+export const lineOf = (name, text) => `=[${name},${text}]\n`;
+
 /**
  * @param read - The host's function, from a request to its answer.
  * @param compare - Orders two keys by their UTF-8 bytes.
- * @param access - Collects the keys that the message reads, and its writes by key. Each write has the JSON of
- *   its key and of its row.
+ * @param access - Collects the keys that the message reads, and the line of each write by its key.
+ * @returns The `db` of a plain program, and the functions for rows of node/definition/runtime.ts.
  */
-export function databaseOf(read, compare, { reads, writes }, separatorOf) {
-  const get = (key, ...more) => {
-    if (more.length > 0) checkSurplus(1, 'db.get', [key, ...more]);
-    const own = writes.get(key);
-    if (own !== undefined) return parse(own[1]);
+export function databaseOf(read, compare, shortcuts, { reads, writes }, separatorOf) {
+  const { decode, read: readQuickly, lineOf: writeQuickly } = shortcuts;
+  const readRow = (key, pattern) => {
+    const line = writes.get(key);
+    const row = readQuickly(key, pattern, line);
+    if (line === undefined && row !== undefined) reads.push(key);
+    return row;
+  };
+  const textOf = (key) => {
+    const line = writes.get(key);
+    if (line !== undefined) return line.slice(keyText(key).length + '=[,'.length, -']\n'.length);
     const request = checkedKey(key, 'a key');
     reads.push(key);
-    return parse(read(request));
+    return read(request);
+  };
+  const get = (key, ...more) => {
+    if (more.length > 0) checkSurplus(1, 'db.get', [key, ...more]);
+    const row = readRow(key, null);
+    return row === undefined ? parse(textOf(key)) : row;
   };
   const set = (key, value, ...more) => {
     if (more.length > 0) checkSurplus(2, 'db.set', [key, value, ...more]);
-    const name = checkedKey(key, 'a key');
+    const line = writeQuickly(key, null, value);
+    const name = line === undefined ? checkedKey(key, 'a key') : null;
     if (key.startsWith(markerPrefix)) throw new TypeError(reservedReason);
-    writes.set(key, [name, checkedText(value, 'a row')]);
+    writes.set(key, line ?? lineOf(name, checkedText(value, 'a row')));
   };
+  const isDeleted = (key) => writes.get(key).endsWith('",null]\n');
   const range = (prefix, options) => {
     const { from, limit } = checkedRange(prefix, options, separatorOf());
-    const own = [...writes].filter(([key]) => key.startsWith(prefix) && compare(key, from) >= 0);
-    const deletedCount = own.filter(([, [, text]]) => text === 'null').length;
-    const rows = parse(read(stringify([prefix, from, limit + deletedCount])));
+    const own = [...writes.keys()].filter(
+      (key) => key.startsWith(prefix) && compare(key, from) >= 0,
+    );
+    const answer = read(stringify([prefix, from, limit + own.filter(isDeleted).length]));
+    const rows = decode(answer) ?? parse(answer);
     if (own.length === 0) return rows.map((row) => ({ key: row[0], value: row[1] }));
     // The stored rows are in order. Sorting them again could use up the message's fuel.
-    for (const [key, [, text]] of own) {
+    for (const key of own) {
       const at = positionOf(key, rows, compare);
       const replacedCount = rows[at]?.[0] === key ? 1 : 0;
-      if (text === 'null') rows.splice(at, replacedCount);
+      if (isDeleted(key)) rows.splice(at, replacedCount);
       else rows.splice(at, replacedCount, [key, null]);
     }
     return rows
       .slice(0, limit)
       .map((row) => ({ key: row[0], value: writes.has(row[0]) ? get(row[0]) : row[1] }));
   };
-  return {
+  const db = {
     get,
     set,
     delete: taking(1, 'db.delete', (key) => set(key, null)),
     range: taking(2, 'db.range', range),
   };
+  return { db, readRow, rowText: textOf, setLine: writes.set.bind(writes) };
 }

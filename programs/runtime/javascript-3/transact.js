@@ -5,7 +5,8 @@ import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from '../javas
 import { notAJob } from '../javascript-2/step.js';
 import { checkedText, Flaw, keyText, textOf } from '../javascript-2/values.js';
 import { cleanupOf } from './cleanup.js';
-import { databaseOf, markerPrefix, reservedReason } from './rows.js';
+import { databaseOf, lineOf, markerPrefix, reservedReason } from './rows.js';
+import { createMoreBuiltIns, shortcutsOf } from './shortcuts.js';
 
 const { parse, stringify } = JSON;
 /** As in protocol/table/transact/message.ts. */
@@ -26,6 +27,7 @@ const removedCountMax = 256;
 let kit;
 let db;
 let cleanup;
+let decode;
 let transact;
 let input;
 const reads = [];
@@ -75,10 +77,7 @@ function outcomeOf(handle, limits) {
 
 function successOf(replyText) {
   // Each `+` would copy the text so far.
-  const parts = removals.slice();
-  writes.forEach((texts) => void parts.push('=[', texts[0], ',', texts[1], ']\n'));
-  parts.push('<', replyText, '\n');
-  return parts.join('');
+  return [...removals, ...writes.values(), '<', replyText, '\n'].join('');
 }
 
 function end(replyText) {
@@ -103,7 +102,7 @@ function attempt(signer, handle) {
   // The handler of a definition removes expired events, and counts them in a row that is undone here.
   removals.length = 0;
   writes.clear();
-  for (const [key, texts] of before) writes.set(key, texts);
+  for (const [key, line] of before) writes.set(key, line);
   const cut = (reason) => reason?.slice(0, reasonLengthMax).toWellFormed();
   return stringify({ signer, refused: cut(refused), failed: cut(failed) });
 }
@@ -128,7 +127,7 @@ const requestRuntime = {
   },
   run: (marker, signer, handle) => {
     const text = attempt(signer, handle);
-    writes.set(marker, [keyText(marker), text]);
+    writes.set(marker, lineOf(keyText(marker), text));
     const id = marker.slice(-idDigits);
     if (id < '02') removeOldMarkers();
     end(text);
@@ -160,7 +159,7 @@ const context = {
 const handleInput = () => transact(input.message, db, context);
 
 function run(text) {
-  input = parse(text);
+  input = decode(text) ?? parse(text);
   context.table = input.table;
   context.key = input.key;
   context.from.writer = input.writer;
@@ -206,10 +205,26 @@ function storedText(value) {
 export function withTransact(inner, read, native) {
   kit = inner;
   createBuiltIns();
-  db = databaseOf(read, native, { reads, writes }, () => input.separator);
+  createMoreBuiltIns();
+  const shortcuts = shortcutsOf(native);
+  const { db: plain, ...rows } = databaseOf(
+    read,
+    native,
+    shortcuts,
+    { reads, writes },
+    () => input.separator,
+  );
+  db = plain;
+  decode = shortcuts.decode;
   cleanup = cleanupOf(native, { reads, writes, removals });
   // `RuntimeFunctions` in node/definition/runtime.ts.
-  globalThis[Symbol.for('anwansi:definition')] = { ...cleanup, compare: native, storedText };
+  globalThis[Symbol.for('anwansi:definition')] = {
+    ...cleanup,
+    ...rows,
+    ...shortcuts,
+    compare: native,
+    storedText,
+  };
   // For `modules/signatures.js`. A step and a build have no input.
   globalThis[Symbol.for('anwansi:signatures')] = () =>
     input?.rules >= signatureRules ? read : undefined;

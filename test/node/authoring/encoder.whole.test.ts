@@ -11,14 +11,15 @@ import { rounds } from '../../support/effort.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
 
-/** Only the runtime's JavaScript calls `sort`. The runtime keeps the text of a row in a Map. */
+/** Only the runtime's JavaScript calls `sort`. The runtime keeps the line that writes a row in a Map. */
 const source = `import { bytesToHex, sha256, utf8ToBytes } from 'anwansi:crypto';
 const seen = { isCompiled: true, calls: 0 };
 const { sort } = Array.prototype, { set } = Map.prototype;
 Array.prototype.sort = function () { seen.isCompiled = false; return sort.call(this); };
-Map.prototype.set = function (key, texts) {
-  seen.text = texts[1].length < 2000 ? texts[1] : bytesToHex(sha256(utf8ToBytes(texts[1])));
-  return set.call(this, key, texts);
+Map.prototype.set = function (key, line) {
+  const text = line.slice('=[,'.length + JSON.stringify(key).length, -2);
+  seen.text = text.length < 2000 ? text : bytesToHex(sha256(utf8ToBytes(text)));
+  return set.call(this, key, line);
 };
 const tools = {
   called: () => ++seen.calls,

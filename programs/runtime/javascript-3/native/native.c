@@ -1,29 +1,23 @@
 /*
  * The functions whose cost in JavaScript would depend on what users have written: the order of keys, and
- * reads that skip the values of their rows.
+ * reads that skip the values of their rows. The same entry point also serves `shortcuts.h`.
  *
  * node/authoring/memory-table/source-native.ts has them in JavaScript, for a definition's source.
  */
-#include "../../javascript-2/encoder/quickjs.h"
+#include "shortcuts.h"
 
-/* As in protocol/table/row.ts. */
-#define VALUE_BYTES_MAX 16384
 /* A key of 200 bytes that all need an escape, with its quotes and a terminator. */
 #define KEY_TEXT_BYTES_MAX 1203
 /* Bounds the fuel of a removal. It covers 256 ids or markers with the longest replies. */
 #define SCANNED_BYTES_MAX (330 * 1024)
 /* Enough for any safe integer. */
 #define DIGITS_MAX 16
-/* `,null]` and a line feed, as a word, so that the library needs no data. */
+/* `,null]` and a line feed, as a word. */
 #define DELETION_END 0x0a5d6c6c756e2cull
 #define DELETION_END_BYTES 7
 
-typedef uint64_t __attribute__((aligned(1))) Word;
-
 Value *QTS_NewFloat64(Context *context, double number);
 double QTS_GetFloat64(Context *context, const Value *value);
-/* The import of transactions. It writes the answer only if that fits, and always returns its length. */
-uint32_t anw_read(const char *request, uint32_t length, char *answer, uint32_t room);
 
 /* Surrogates move above all other code units, as their characters are in UTF-8. */
 static int32_t rankAt(const String *string, uint32_t at) {
@@ -147,10 +141,14 @@ static Value *readExpired(Context *context, const Value *arguments) {
 /*
  * The number of arguments selects the function: `native(request)`, `native(a, b)` or
  * `native(request, limit, removedMax, timeAt, keptFromMs)`. Compared strings must be too short for the
- * engine to keep them in pieces.
+ * engine to keep them in pieces. If the first argument is a number, it selects a shortcut.
  */
 __attribute__((visibility("default"))) Value *anwansi_native(Context *context, int argumentCount,
                                                              const Value *arguments) {
+  if (argumentCount > 2 && arguments[0].tag == TAG_INTEGER) {
+    Value result = shortcut(context, argumentCount, arguments);
+    return result.tag == TAG_UNDEFINED ? NULL : boxed(result);
+  }
   if (argumentCount == 1) return readTime(context, &arguments[0]);
   if (argumentCount == 5) return readExpired(context, arguments);
   if (argumentCount != 2 || arguments[0].tag != TAG_STRING || arguments[1].tag != TAG_STRING)

@@ -1,0 +1,39 @@
+// The shortcuts of `native/shortcuts.h`. Each returns undefined if it declines, and its caller then does the same
+// work in JavaScript.
+
+/** Gives new values their classes and prototypes. */
+const samples = [{}];
+
+/** A *pattern* is one of node/definition/patterns.ts, or null. */
+export function shortcutsOf(native) {
+  const numbered = (number) => native.bind(null, number, samples);
+  return {
+    /** `(text)` parses JSON that the host has written. */
+    decode: numbered(0),
+    /** `(key, pattern, line)` reads a row, from `line` if the message has written it. It must match. */
+    read: numbered(1),
+    /** `(key, pattern, row)` returns the line of output that writes a row. That must match. */
+    lineOf: numbered(2),
+    /** The others are in node/definition/runtime.ts. */
+    matches: numbered(3),
+    copy: numbered(4),
+    jsonWithin: numbered(5),
+    isId: numbered(6),
+  };
+}
+
+/** Like those of `../javascript-2/built-ins.js`, these would otherwise be created again for each message. */
+export function createMoreBuiltIns() {
+  const common = [
+    [Array, 'from isArray'],
+    [Array.prototype, 'flatMap'],
+    [Number, 'isFinite'],
+    [Math, 'ceil round'],
+    [Map.prototype, 'keys values'],
+    [Object.getPrototypeOf(new Map().keys()), 'next'],
+    [Object.getPrototypeOf([].values()), 'next'],
+  ];
+  for (const [owner, names] of common)
+    for (const name of names.split(' ')) Reflect.get(owner, name);
+  Reflect.get(new Map().keys(), Symbol.iterator);
+}
