@@ -6,13 +6,18 @@
  * The other files here therefore work by name, and also serve the command line.
  *
  * - `calls.ts` sends transactions and signed calls, and `bulk-calls.ts` the batches that are split.
- * - `reads.ts` reads proved rows and runs queries on them. `collections.ts` reads collections with it, and
+ * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it, and
  *   `events.ts` follows a stream.
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
 import { demand, taking } from '../../definition/checks.ts';
 import { probe } from '../../definition/schemas.ts';
-import type { StandardSchema, TableDefinition, TableOperation } from '../../definition/types.ts';
+import type {
+  DataDeclaration,
+  StandardSchema,
+  TableDefinition,
+  TableOperation,
+} from '../../definition/types.ts';
 import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
@@ -84,7 +89,12 @@ function signedMethod(
   });
 }
 
-function methodOf(access: TableAccess, name: string, { kind, input }: TableOperation): object {
+function methodOf(
+  { rows }: DataDeclaration,
+  access: TableAccess,
+  name: string,
+  { kind, input }: TableOperation,
+): object {
   switch (kind) {
     case 'transaction':
       return refusable(name, attemptTransaction.bind(null, access, name));
@@ -92,7 +102,7 @@ function methodOf(access: TableAccess, name: string, { kind, input }: TableOpera
       return signedMethod(access, name, input);
     case 'query':
       return takingAtMost(2, name, (query: unknown, recency?: RecencyOptions) =>
-        askProgram(access, { key: name, message: { query } }, recency),
+        askProgram(access, { key: name, message: { query } }, recency, rows),
       );
     case 'bulk':
       return takingAtMost(2, name, runBulkOperation.bind(null, access, name));
@@ -122,7 +132,7 @@ export function typedClient<T extends TableDefinition>(
   ): object =>
     Object.fromEntries(Object.entries(parts).map(([name, one]) => [name, open(access, name, one)]));
   return {
-    ...each(operations, methodOf),
+    ...each(operations, methodOf.bind(null, data)),
     $rows: each(data.rows, collectionOf),
     $events: each(data.events ?? {}, (_, name) => streamOf(access, name, closing.signal)),
     $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),

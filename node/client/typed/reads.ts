@@ -1,5 +1,6 @@
 /** Reads rows and pages of one version, and runs queries on it. */
 import { assert } from '../../../protocol/assert.ts';
+import { minBigInt } from '../../../protocol/big-integers.ts';
 import { rangeQuery } from '../../../protocol/receipt/table/range.ts';
 import { messageFuelMax } from '../../../protocol/table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
@@ -16,6 +17,7 @@ import type { CallReply } from '../../definition/ids.ts';
 import { separator } from '../../definition/keys.ts';
 import type { ReadingRows, RowRead } from '../../definition/list.ts';
 import { readRefusal } from '../../definition/refusals.ts';
+import type { DataDeclaration } from '../../definition/types.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import {
   checkedKey,
@@ -26,6 +28,12 @@ import {
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
 import { callFailed, RefusalError } from './errors.ts';
+import { type RowStandIns, rowStandIns } from './stand-ins.ts';
+
+/** The rows that the scouting runs of one query may invent. Each is then fetched, perhaps in vain. */
+const guessCountMax = 4_096;
+/** What a scouting run may use beyond the fuel of the run before it. */
+const scoutingFuel = 2n ** 26n;
 
 /** A value that was read from, or computed on, one proved version. */
 export type ProvedValue<Value> = ReadPoint & { readonly value: Value };
@@ -74,17 +82,45 @@ export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T
   return next.value;
 }
 
-/** Rows for a program that pretend that whatever has not been fetched does not exist. */
-function lazyRows(version: OpenedVersion) {
+/** Rows for a program, which note the reads that have not been fetched. */
+function lazyRows(version: OpenedVersion, standIns: RowStandIns) {
   const fetched = new Map<string, readonly string[]>();
   const missing = new Map<string, RowRead>();
-  const linesOf = (read: RowRead): readonly string[] => {
+  let guessesLeft = guessCountMax;
+  const absent = (read: RowRead): readonly string[] => {
     const name = JSON.stringify(read);
     if (!fetched.has(name)) missing.set(name, read);
     return fetched.get(name) ?? [];
   };
+  const invented = (read: RowRead): readonly string[] => {
+    const name = JSON.stringify(read);
+    if (fetched.has(name)) return fetched.get(name)!;
+    if (guessesLeft <= 0) return [];
+    const lines = standIns.linesOf(read);
+    if (!missing.has(name)) guessesLeft -= Math.max(1, lines.length);
+    missing.set(name, read);
+    return lines;
+  };
+  return {
+    /** Pretends that whatever has not been fetched does not exist. */
+    rows: hostRowsOf(absent),
+    scoutingRows: hostRowsOf(invented),
+    isComplete: (): boolean => missing.size === 0,
+    mayScout: (): boolean => guessesLeft > 0,
+    fetchMissing: async (): Promise<void> => {
+      const answers = await fetchLines(version, [...missing.values()]);
+      for (const [at, [name, read]] of [...missing].entries()) {
+        fetched.set(name, answers[at]!);
+        standIns.learn(read, answers[at]!);
+      }
+      missing.clear();
+    },
+  };
+}
+
+function hostRowsOf(linesOf: (read: RowRead) => readonly string[]): HostRows {
   const range = (read: RowRead): StoredRange => ({ lines: linesOf(read), depth: 0 });
-  const rows: HostRows = {
+  return {
     rows: ([key]) => {
       const [line] = linesOf(key!);
       return [[line === undefined ? 'null' : valueOfLine(line, quoted(key!)), 0]];
@@ -94,14 +130,6 @@ function lazyRows(version: OpenedVersion) {
     write: () => undefined,
     load: async () => false,
   };
-  /** Returns false if nothing was missing. */
-  const fetchMissing = async (): Promise<boolean> => {
-    const answers = await fetchLines(version, [...missing.values()]);
-    for (const [at, name] of [...missing.keys()].entries()) fetched.set(name, answers[at]!);
-    missing.clear();
-    return answers.length > 0;
-  };
-  return { rows, fetchMissing };
 }
 
 function taskOf(
@@ -121,17 +149,22 @@ function taskOf(
 }
 
 /**
- * Runs a message that only reads, on this computer. Each run shows which rows to fetch, so a list takes a few
- * requests instead of one for each row. Only a run that has missed no row counts.
+ * Runs a message that only reads, on this computer. Only a run that has missed no row counts. After any other,
+ * a *scouting* run gets stand-ins for the missing rows, and the rows that either run has missed are fetched
+ * together.
  */
 export async function askProgram<Value>(
   access: TableAccess,
   line: TableMessage,
   recency?: RecencyOptions,
+  collections: DataDeclaration['rows'] = {},
 ): Promise<ProvedValue<Value>> {
   const opened = await openRecent(access, recency);
   const task = taskOf(opened, access.writer, line);
-  const { rows, fetchMissing } = lazyRows(opened);
+  const { rows, scoutingRows, isComplete, mayScout, fetchMissing } = lazyRows(
+    opened,
+    rowStandIns(collections),
+  );
   const ask = async ({ executor, programPath, signal }: TableSandbox): Promise<unknown> => {
     assert(executor.transact !== undefined, "a client's sandbox runs transactions");
     for (let runs = 0; runs <= transactLimits.keys; runs++) {
@@ -139,7 +172,19 @@ export async function askProgram<Value>(
       signal.throwIfAborted();
       if (ran.kind === 'local')
         throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${ran.reason}`);
-      if (await fetchMissing()) continue;
+      if (!isComplete()) {
+        // Stand-ins can lead a query in a circle.
+        const fuel = minBigInt((ran.notes[0]?.fuel ?? 0n) + scoutingFuel, task.fuel);
+        const scouting = {
+          programPath,
+          task: { ...task, fuel },
+          rows: scoutingRows,
+          explains: false,
+        };
+        if (mayScout()) await executor.transact(scouting, signal);
+        await fetchMissing();
+        continue;
+      }
       if (ran.result.end !== 'done') break;
       const outcome = parseOutcome(ran.result.outcomes[0]!);
       if (outcome.cause === null) return (outcome.reply as CallReply).reply;
