@@ -164,7 +164,9 @@ function boundedPattern(
   ...inner: unknown[]
 ): ValuePattern {
   const isNumber = kind === patternKinds.number;
-  let [ownKind, least, most] = [kind, isNumber ? -numberMax : 0, numberMax];
+  let ownKind = kind;
+  let least = isNumber ? -numberMax : 0;
+  let most = numberMax;
   for (const check of checks) {
     const bounds = isNumber ? numberBounds(check) : lengthBounds(check);
     const { min, max, isInteger } = { min: least, max: most, ...bounds };

@@ -53,7 +53,10 @@ export function dropSources(
 export function isProvidedBy({ code, files, pieces }: Bundle): (source: string) => boolean {
   const lineStarts = [0, ...Array.from(code.matchAll(/\n/g), ({ index }) => index + 1)];
   const texts = { provided: '', other: '' };
-  let [row, column, file, start] = [0, 0, -1, 0];
+  let row = 0;
+  let column = 0;
+  let file = -1;
+  let start = 0;
   const addUntil = (end: number): void => {
     texts[files[file]?.startsWith('anwansi:') ? 'provided' : 'other'] += code.slice(start, end);
     start = end;
