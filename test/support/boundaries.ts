@@ -109,6 +109,7 @@ export const boundaries = {
         external: ['./node/extras/collections/host.ts'],
         plugins: [withoutOtherCommands],
       },
+      { ...nodeProcess('node/validator/tables/trie/store/kernel-worker.ts'), packages: 'external' },
     ],
     allowed: [
       ...protocol,

@@ -197,7 +197,8 @@ test('a repair fetches only the pages that are damaged', async () => {
   await seat.hold();
   await seat.flush();
   history.servesPatches = false;
-  rmSync(filesIn(folder, 'trie')[3]!);
+  const file = filesIn(folder, 'trie')[0]!;
+  writeFileSync(file, readFileSync(file).fill(0, 100_000, 140_000), { flag: 'r+' });
   await repair(seat);
   expect(await seat.lines()).toEqual(linesIn(history.view));
   expect(history.witnessBytes).toBeGreaterThan(0);
