@@ -48,13 +48,15 @@ const aliases: readonly Known[] = (
 
 /** Finds a message for which the equation holds with the cofactor, and also without it if `isExact`. */
 function signEd25519(seed: string, key: Known, r: Known, isExact = true): SignatureCheck {
-  const [publicKey, first] = [key, r].map((one) => one.digits ?? pointOf(one).toHex());
+  const digitsOf = (point: Known): string => point.digits ?? pointOf(point).toHex();
+  const publicKey = digitsOf(key);
+  const first = digitsOf(r);
   for (let attempt = 0; attempt < 1_000; attempt++) {
     const message = hex(utf8(`${seed} ${attempt}`));
-    const k = hashToScalar(unhex(first! + publicKey! + message)!);
+    const k = hashToScalar(unhex(first + publicKey + message)!);
     if (((BigInt(r.part) + k * BigInt(key.part)) % 8n === 0n) !== isExact) continue;
     const signature = first + reversed((r.scalar + k * key.scalar) % order);
-    return { kind: 'ed25519', publicKey: publicKey!, signature, message };
+    return { kind: 'ed25519', publicKey, signature, message };
   }
   throw new Error('no message gives such a signature');
 }
