@@ -3,7 +3,6 @@ import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../execution/step.ts';
 import type { Paced } from '../pace.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
-import type { GroupRow } from './group-rows.ts';
 import { InvalidRow } from './row.ts';
 import type { StoredRange } from './transact/message.ts';
 import type {
@@ -53,6 +52,8 @@ export type TransactRequest = {
   readonly rows: TransactRows;
 };
 
+export type WrittenRow = { readonly key: string; readonly value: string };
+
 /** `load` fetches what earlier questions have lacked. The host answers its requests as usual. */
 export type TransactRows = Pick<RowChannel, 'rows' | 'range'> & {
   /** Like `range`, for a sandbox that can wait for the answer. */
@@ -61,7 +62,7 @@ export type TransactRows = Pick<RowChannel, 'rows' | 'range'> & {
   readonly write: (changes: readonly RowWrite[]) => void;
   readonly load: (wanted: RowFetch) => TableWork<void>;
   /** For a sandbox that reads by itself: the group's starting version, and what earlier orders have changed. */
-  readonly group: { readonly view: TrieView; readonly changed: readonly GroupRow[] };
+  readonly group: { readonly view: TrieView; readonly changed: readonly WrittenRow[] };
 };
 
 export type TableRequest =

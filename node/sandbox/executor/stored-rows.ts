@@ -44,7 +44,7 @@ class ReadOnlyFiles implements ChunkFiles {
 }
 
 /** The kernel caches chunks for as long as this object is kept. `changeCount` is how many changes the overlay has. */
-type ReadTable = {
+type SandboxTable = {
   readonly files: ReadOnlyFiles;
   readonly chunks: Chunks;
   readonly kernel: TrieKernel;
@@ -53,9 +53,9 @@ type ReadTable = {
 
 /** The tables whose orders can alternate in one sandbox without reading their groups' changes again. */
 const tableCountMax = 4;
-const tables = recent<ReadTable>(tableCountMax);
+const tables = recent<SandboxTable>(tableCountMax);
 
-function tableOf({ filesId, kernelPath }: SentGroup, separator: string | null): ReadTable {
+function tableOf({ filesId, kernelPath }: SentGroup, separator: string | null): SandboxTable {
   const name = JSON.stringify([filesId, separator]);
   let table = tables.get(name);
   if (table === undefined) {
@@ -111,17 +111,13 @@ function uninterrupted<T>(read: () => T): T {
   }
 }
 
-export type StoredRows = RowChannel & {
+export type FileRows = RowChannel & {
   /** Gives a result all writes of the order, each with the row that it has replaced. */
   readonly complete: (result: SequenceResult) => SequenceResult;
 };
 
 /** @param step - Called as a heartbeat. */
-export function storedRows(
-  sent: SentGroup,
-  separator: string | null,
-  step: () => void,
-): StoredRows {
+export function storedRows(sent: SentGroup, separator: string | null, step: () => void): FileRows {
   const overlay = uninterrupted(() => overlayOf(sent, separator, step));
   const rows = new OrderRows({ overlay, hintBytes: 0 });
   return {

@@ -1,7 +1,6 @@
 /** Runs a group's transactions in a sandbox that reads the rows from this node's files. */
 import { assert, mark } from '../../../protocol/assert.ts';
-import type { GroupRow } from '../../../protocol/table/group-rows.ts';
-import type { TransactRequest } from '../../../protocol/table/host.ts';
+import type { TransactRequest, WrittenRow } from '../../../protocol/table/host.ts';
 import type { RowWrite } from '../../../protocol/table/transact/sequence.ts';
 import type { Executor, HostRows, TransactOutcome, VersionFiles } from '../../base/interfaces.ts';
 import { kernelPath } from '../../sandbox/trie/kernel.ts';
@@ -13,7 +12,7 @@ const answerLengthMax = 256 * 1024;
 let lastGroupId = 0;
 
 /** An earlier change has the row's latest value too, which is all that the sandbox needs. */
-function changesFrom(changed: readonly GroupRow[], index: number): readonly RowWrite[] {
+function changesFrom(changed: readonly WrittenRow[], index: number): readonly RowWrite[] {
   const changes: RowWrite[] = [];
   for (let at = index, length = 0; at < changed.length && length < answerLengthMax; at++) {
     const { key, value } = changed[at]!;
