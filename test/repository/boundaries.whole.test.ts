@@ -80,6 +80,7 @@ test('transactions need no package, which a sandbox cannot read if node_modules 
 test('the sandbox may read only the folders of its own code', () => {
   expect(childFolders.map((folder) => relative(packageRoot, folder))).toEqual([
     'node/sandbox/executor',
+    'node/sandbox/trie',
     'node/base/cache',
     'protocol',
     'contracts-sim',

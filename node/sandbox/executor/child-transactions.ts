@@ -7,7 +7,7 @@ import { nativeVerifier } from './native-verifier.ts';
 import { installSignatureVerifier } from './read-import.ts';
 import { sentWriteCountMax } from './row-channel.ts';
 import type { TaskHost } from './run-task.ts';
-import { storedRows } from './stored-rows.ts';
+import type { FileRows } from './stored-rows.ts';
 import type { TaskResult, TransactTask } from './task.ts';
 import { runTransactTask } from './transactions.ts';
 
@@ -44,9 +44,15 @@ const parentRows: RowChannel = {
   wait: () => awaitRows({ isNeeded: true }),
 };
 
-/** @throws errors that `localFailure` converts */
-export function runInChild(task: TransactTask, { programAt, step }: TaskHost): TaskResult {
-  const stored = task.stored && storedRows(task.stored, task.task.separator, step);
+/**
+ * @param stored - The rows, if this process reads them by itself.
+ * @throws errors that `localFailure` converts
+ */
+export function runInChild(
+  task: TransactTask,
+  { programAt, step }: TaskHost,
+  stored: FileRows | undefined,
+): TaskResult {
   const run = runTransactTask(task, programAt(task.programPath), stored ?? parentRows, step);
   let next = run.next();
   for (; !next.done; next = run.next()) awaitRows(next.value);

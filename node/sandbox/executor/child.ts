@@ -111,6 +111,9 @@ let turns: Promise<typeof import('./turn.ts')> | undefined;
 /** Loaded on demand, for the same reason. */
 let transactions: Promise<typeof import('./child-transactions.ts')> | undefined;
 
+/** Apart from those, because it needs packages. If they are unreadable, the parent answers the reads. */
+let reading: Promise<typeof import('./stored-rows.ts')> | undefined;
+
 async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResult> {
   try {
     if (task.kind === 'machine') {
@@ -121,7 +124,14 @@ async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResu
     }
     if (task.kind === 'transact') {
       transactions ??= import('./child-transactions.ts');
-      return (await transactions).runInChild(task, host);
+      const stored =
+        task.stored &&
+        (await (reading ??= import('./stored-rows.ts'))).storedRows(
+          task.stored,
+          task.task.separator,
+          step,
+        );
+      return (await transactions).runInChild(task, host, stored);
     }
     if (task.kind === 'examine') return { kind: 'examined', report: examineEngine(task.vectors) };
     const count = parts.reduce((sum, { indices }) => sum + indices.length, 0);

@@ -128,6 +128,7 @@ export const childPath = pathOf(new URL('./child.ts', import.meta.url));
 /** The folders of its imports, which contain nothing but source files. */
 export const childFolders: readonly string[] = [
   '.',
+  '../trie',
   '../../base/cache',
   '../../../protocol',
   '../../../contracts-sim',

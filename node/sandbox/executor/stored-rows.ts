@@ -5,7 +5,9 @@
  * and asks its parent only for what the orders in between have changed. It repairs nothing: if a chunk is
  * missing or damaged, the sandbox exits, and the parent runs the order again and answers the reads.
  */
+import { hash } from 'node:crypto';
 import { assert, present } from '../../../protocol/assert.ts';
+import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { unpaced } from '../../../protocol/pace.ts';
 import { OrderRows } from '../../../protocol/table/transact/rows.ts';
@@ -23,6 +25,10 @@ import { TrieKernel } from '../trie/kernel.ts';
 import { askParent } from './channel.ts';
 import { readShared } from './child-files.ts';
 import type { TransactTask } from './task.ts';
+
+// Every read hashes its key.
+const asText = (bytes: Uint8Array): string => hash('sha256', bytes, 'binary');
+installSha256(Object.assign((bytes: Uint8Array) => hash('sha256', bytes, 'buffer'), { asText }));
 
 type SentGroup = NonNullable<TransactTask['stored']>;
 
