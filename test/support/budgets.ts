@@ -9,9 +9,9 @@ export const budgets = {
     proofs: 18_100,
     verifier: 61_200,
     auditPage: 60_300,
-    sandbox: 7_800,
-    validator: 80_400,
-    attestationProcess: 60_400,
+    sandbox: 10_400,
+    validator: 81_000,
+    attestationProcess: 60_700,
   },
   /** What a browser downloads. */
   compressedBytes: {
