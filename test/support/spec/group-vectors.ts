@@ -134,7 +134,7 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
   ];
   const stored = cases.map(storedFields);
   return {
-    transactions: vectors('Z130 to Z138, Z170', stored, (one) =>
+    transactions: vectors('Z130 to Z138', stored, (one) =>
       storedResult(cases[stored.indexOf(one)]!),
     ),
   };
