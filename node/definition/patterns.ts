@@ -150,6 +150,14 @@ function keeps(schema: StandardSchema, value: unknown): boolean {
   return result !== null && result.issues === undefined && result.value === value;
 }
 
+/** Whether a schema can turn a value that its pattern rejects into another. A later option never sees that value. */
+function converts(schema: StandardSchema): boolean {
+  const parts = partsOf(schema);
+  if (Object(parts).coerce || 'fallback' in parts || parts.default !== undefined) return true;
+  const inner = parts.type === 'union' ? parts.options! : [parts.wrapped ?? parts.innerType];
+  return inner.some((one) => one !== undefined && converts(one as StandardSchema));
+}
+
 /** The state of one translation. */
 type PatternWalk = {
   isExact: boolean;
@@ -244,6 +252,7 @@ function newPattern(walk: PatternWalk, schema: StandardSchema, depth: number): V
     case 'loose_object':
       return objectPattern(parts, patternOf);
     case 'union':
+      if ((parts.options as StandardSchema[]).slice(0, -1).some(converts)) walk.isExact = false;
       // An exclusive union of Zod rejects a value that two options accept.
       return Object(parts).inclusive === false
         ? null
