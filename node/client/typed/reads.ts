@@ -173,15 +173,16 @@ export async function askProgram<Value>(
       if (ran.kind === 'local')
         throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${ran.reason}`);
       if (!isComplete()) {
-        // Stand-ins can lead a query in a circle.
-        const fuel = minBigInt((ran.notes[0]?.fuel ?? 0n) + scoutingFuel, task.fuel);
+        // Stand-ins can lead a query in a circle, which only fuel ends. The source counts none.
+        const used = ran.notes[0]?.fuel ?? 0n;
+        const fuel = minBigInt(used + scoutingFuel, task.fuel);
         const scouting = {
           programPath,
           task: { ...task, fuel },
           rows: scoutingRows,
           explains: false,
         };
-        if (mayScout()) await executor.transact(scouting, signal);
+        if (used > 0n && mayScout()) await executor.transact(scouting, signal);
         await fetchMissing();
         continue;
       }

@@ -1,12 +1,14 @@
 // Goal: a query fetches the rows of independent reads together, and its result never depends on a stand-in.
 // Method: count the fetches of a typed client on a table in memory. A chain of dependent reads is the twin.
 import { collection, defineData, defineTable } from 'anwansi/table';
+import { memoryTable } from 'anwansi/table/test';
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 import tpcc from '../../../bench/tables/tpcc/source/program.ts';
 import { population } from '../../../bench/tables/tpcc/workload.ts';
 import { emptyState, memoryAccess } from '../../../node/authoring/memory-table/memory-access.ts';
 import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
+import type { Executor } from '../../../node/base/interfaces.ts';
 import type { TableAccess } from '../../../node/client/typed/access.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import type { TableDefinition } from '../../../node/definition/types.ts';
@@ -14,7 +16,15 @@ import type { Untyped } from '../../support/definition/untyped.ts';
 
 async function countingTable<T extends TableDefinition>(definition: T) {
   const owner = new Uint8Array(32);
-  const access = memoryAccess(emptyState(owner, await sourceProgram(definition), 1), owner);
+  const { sandbox, runtime } = await sourceProgram(definition);
+  // Only a sandbox that counts fuel gets stand-ins.
+  const transact: Executor['transact'] = async (...given) => {
+    const ran = await sandbox.executor.transact!(...given);
+    if (ran.kind === 'local') return ran;
+    return { ...ran, notes: ran.notes.map((note) => ({ ...note, fuel: 1n })) };
+  };
+  const program = { sandbox: { ...sandbox, executor: { ...sandbox.executor, transact } }, runtime };
+  const access = memoryAccess(emptyState(owner, program, 1), owner);
   const fetches: number[] = [];
   const latest: TableAccess['latest'] = async (recency) => {
     const opened = await access.latest(recency);
@@ -102,6 +112,32 @@ test('a row that does not exist gets no stand-in in the result', async () => {
 test('dependent reads take many fetches', async () => {
   expect((await table.chain()).value).toBe(20);
   expect(fetches.length).toBeGreaterThanOrEqual(10);
+});
+
+test('a query that follows links ends when it runs from source, where no fuel would stop it', async () => {
+  const linked = defineData({
+    rows: { links: collection(v.object({ next: v.nullable(v.string()) })) },
+  });
+  let stepCount = 0;
+  const own = await memoryTable(
+    defineTable(linked, {
+      fill: linked.transaction(v.null(), ({ db }) => {
+        db.links.set('first', { next: 'last' });
+        db.links.set('last', { next: null });
+      }),
+      path: linked.query(({ db }) => {
+        const path: string[] = [];
+        for (let id: string | null = 'first'; id !== null && stepCount++ < 1_000; ) {
+          path.push(id);
+          id = db.links.get(id)?.next ?? null;
+        }
+        return path;
+      }),
+    }),
+    { program: null },
+  );
+  await own.fill(null);
+  expect((await own.path()).value).toEqual(['first', 'last']);
 });
 
 test('getMany keeps the order of its ids, and sees the writes of its call', async () => {
