@@ -39,12 +39,15 @@ function checkLine(text: unknown, bytesMax: number): number {
 function checkWrites(changes: readonly RowWrite[], bytesMax: number, hasRead: boolean): number {
   check(Array.isArray(changes));
   let bytes = 0;
-  for (const [key, value, before] of changes) {
+  for (const change of changes) {
+    // The parent keeps the whole list, and would not count a further item.
+    check(change.length === (hasRead ? 3 : 2));
+    const [key, value, before] = change;
     bytes += keyBytes + keyText(key).length + checkLine(value, rowValueBytesMax);
     if (hasRead) {
       check(Array.isArray(before) && before.length === 2 && Number.isSafeInteger(before[1]));
       bytes += checkLine(before[0], rowValueBytesMax);
-    } else check(before === undefined);
+    }
     check(bytes <= bytesMax);
   }
   return bytes;
@@ -67,7 +70,7 @@ export function changeAnswerer(
         unsent = index + found.length;
         return found;
       }
-      check(kind === 'writes' && changes.length <= sentWriteCountMax);
+      check(kind === 'writes' && changes.length > 0 && changes.length <= sentWriteCountMax);
       bytesLeft -= checkWrites(changes, bytesLeft, true);
       return rows.write(changes);
     },

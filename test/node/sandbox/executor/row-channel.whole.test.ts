@@ -90,6 +90,12 @@ describe('the parent', () => {
     ['for a range', [['changes', 2]], [['range', range, []]]],
     ['for changes beyond the last', [['changes', 2]], [['changes', 3]]],
     ['for changes twice', [0, 2].map((at) => ['changes', at]), [0, 1].map((at) => ['changes', at])],
+    ['to write nothing', [writing(['2', 0])], [writing(['2', 0], 0)]],
+    [
+      'to write with an item that nothing counts',
+      [writing(['2', 0])],
+      [['writes', null, [['a', '1', ['2', 0], longest]]]],
+    ],
     ['to write without what it has read', [writing(['2', 0])], [writing(undefined)]],
     ['to write over a value of two lines', [writing(['2', 0])], [writing(['2\n', 0])]],
     ['to write at a depth that is not a number', [writing(['2', 0])], [writing(['2', '0'])]],
