@@ -103,7 +103,8 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
   const { stores = [] } = options;
   const pool = await createExecutor({
     readable: [...readable, ...options.readable],
-    tableReadable: (await Promise.all(directories.map(tableReadableOf))).flat(),
+    // Clients share this executor, and write the programs of their queries to the scratch folder.
+    tableReadable: [scratch, ...(await Promise.all(directories.map(tableReadableOf))).flat()],
   });
   const executor = withStores(pool, { stores, scratch });
   const nodes: AnwansiNode[] = [];

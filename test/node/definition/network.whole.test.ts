@@ -8,7 +8,7 @@ import items from '../../support/definition/items.ts';
 import { act, buildItems, checkIndexes, itemAction } from '../../support/definition/model.ts';
 import { itemsScene } from '../../support/definition/scene.ts';
 
-const { node, stop } = await startNetwork({ seats: 4 });
+const { node, executor, signal, stop } = await startNetwork({ seats: 4 });
 afterAll(stop);
 const advice: string[] = [];
 const tables = await openTables({ node, onAdvice: (text) => advice.push(text) });
@@ -36,6 +36,14 @@ test('a network has the same rows and indexes as the table in memory', async () 
   expect(model.size).toBeGreaterThan(10);
   await checkIndexes(table, model, 25);
   expect(advice).toEqual([]);
+});
+
+test("a client can run transactions in an embedded network's sandbox, as a query does", async () => {
+  const spare = { fuel: 0n, bytes: 0 };
+  const task = { context: '', separator: '/', lines: [], fuel: 1n, limit: 1n, spare };
+  const programPath = await executor.files.write(program);
+  const run = { programPath, task, rows: {} as never, explains: false };
+  expect(await executor.transact!(run, signal)).toMatchObject({ kind: 'transacted' });
 });
 
 test('an edit gets a warning, and its indexes can be built again', async () => {
