@@ -277,7 +277,7 @@ afterAll(async () => {
 test('every file and every path of a node belongs to a known kind', async () => {
   expect(unknownFiles(backup)).toEqual([]);
   const resources = new URL('../../../../node/validator/runtime/resources.ts', import.meta.url);
-  const folders = fs.readFileSync(resources, 'utf8').matchAll(/join\(directory, '(.+?)'\)/g);
+  const folders = fs.readFileSync(resources, 'utf8').matchAll(/join\(directory, '([^']+)'/g);
   const named = Object.values(await operatorPaths(backup)).filter(
     (path) => typeof path === 'string',
   );
