@@ -12,7 +12,7 @@
  * runtime 3. Programs of runtime 2 get a frozen copy, `programs/runtime/javascript-2/definition.json`.
  * docs/reference/definition-format.md describes the keys and messages.
  */
-import { checkFields, checkSchema, checkSurplus, demand, taking } from './checks.ts';
+import { checkFields, checkSchema, checkSurplus, demand, isRecord, taking } from './checks.ts';
 import { idLifetimeMsMin } from './ids.ts';
 import { builtInRefusals } from './refusals.ts';
 import type {
@@ -33,16 +33,23 @@ import type {
   TableDefinition,
   TableOperation,
   TransactionContext,
+  TransactionOptions,
   WithData,
 } from './types.ts';
 
 type OptionalSchema = StandardSchema | undefined;
 
+type CallOptions<Kind, Input> = Kind extends 'query' ? [] : [options?: TransactionOptions<Input>];
+
 type CallBuilder<Kind, Context> = {
-  <Reply>(run: (context: Context) => Reply): TableOperation<Kind, undefined, NoInfer<Reply>>;
+  <Reply>(
+    run: (context: Context) => Reply,
+    ...options: CallOptions<Kind, undefined>
+  ): TableOperation<Kind, undefined, NoInfer<Reply>>;
   <S extends StandardSchema, Reply>(
     input: S,
     run: (context: Context, input: SchemaOutput<S>) => Reply,
+    ...options: CallOptions<Kind, NoInfer<SchemaInput<S>>>
   ): TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>>;
 };
 
@@ -125,13 +132,19 @@ function checkData(data: DataDeclaration): void {
 }
 
 function callOf(kind: OperationKind, ...given: unknown[]): TableOperation {
+  const hasOptions =
+    kind !== 'query' && typeof given.at(-2) === 'function' && isRecord(given.at(-1));
+  const options = (hasOptions ? given.pop() : {}) as TransactionOptions<unknown>;
   const run = given.pop();
   demand(
     typeof run === 'function' && given.length <= 1,
     `data.${kind} takes an optional schema, and then a function`,
   );
   for (const input of given) checkSchema('an input', input);
-  return { kind, input: given[0], run } as TableOperation;
+  checkFields(`data.${kind}`, options, ['hint']);
+  const { hint } = options;
+  demand(hint === undefined || typeof hint === 'function', 'a hint is a function of the input');
+  return { kind, input: given[0], run, ...options } as TableOperation;
 }
 
 function splitOperationOf(

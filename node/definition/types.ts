@@ -166,11 +166,21 @@ export type BulkContext<T extends WithData, Row> = BulkCaller<T> &
 
 export type OperationKind = 'transaction' | 'signed' | 'query' | 'bulk' | 'import';
 
+/** The last argument of `data.transaction` and `data.signed`. */
+export type TransactionOptions<Input> = {
+  /**
+   * Names what calls have in common, such as their warehouse, so that they run in the same part of a group.
+   * The client calls it with the input as the caller gave it. It never changes a result.
+   */
+  readonly hint?: (input: Input) => string | number | null | undefined;
+};
+
 /** One thing that callers can do. Its kind decides which of the fields it has. */
 export type TableOperation<Kind = OperationKind, Input = unknown, Reply = unknown> = {
   readonly kind: Kind;
   readonly input?: StandardSchema | undefined;
   readonly run?: (context: object, input: unknown) => unknown;
+  readonly hint?: (input: unknown) => unknown;
   readonly collection?: string;
   readonly allow?: (caller: object) => unknown;
   /** Exists only for the type checker. */

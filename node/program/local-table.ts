@@ -174,6 +174,7 @@ export function unpricedGroup(
       budget: 0n,
       size: 'large',
       entry: 'transact',
+      hints: null,
     })),
   };
 }

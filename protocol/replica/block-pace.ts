@@ -11,6 +11,7 @@ import { unhex } from '../bytes.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { tableStore } from '../ledger/tables/store.ts';
+import { orderLength } from '../table/encoding/orders.ts';
 import { awaitsDraw, isOrderable, openJobs } from './block-content.ts';
 import { completesStoring } from './confirmations.ts';
 import type { LaneMove } from './lane-handler.ts';
@@ -68,7 +69,7 @@ function hasOnlyBlockedOrders({ pool }: ReplicaState, chain: ChainState): boolea
       if (action.kind !== 'table' || action.change.kind !== 'order') return false;
       if (tables.run(action.change.table).get() === null) return false;
       count += 1;
-      bytes += action.change.lines.length;
+      bytes += orderLength(action.change);
       if (count > waitingOrdersMax.count || bytes > waitingOrdersMax.bytes) return false;
     }
   return count > 0 && pool.jobs.size === 0;

@@ -42,7 +42,7 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'waiting batch': ['machine', 'inbox', 0],
   failure: ['machine', 'lastFailure'],
   'table failure': ['transition', 'outcome', 'failure'],
-  'waiting order': ['group log in rules 6', 'orders', 0],
+  'waiting order': ['group log in rules 7', 'orders', 0],
   'ended order': ['order in rules 6'],
   terms: ['group log in rules 7', 'terms'],
   result: ['group result in rules 6', 'results', 0],

@@ -11,6 +11,7 @@ import {
   groupResultCodec,
   largeGroupLimits,
   noSuccessCode,
+  orderLength,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
 import { groupRules } from '../../table/terms.ts';
@@ -47,7 +48,7 @@ function nextOrders(store: OrderStore): readonly TableOrder[] {
   let bytes = 0;
   for (const name of inRotation(groupableOrders(store)).slice(0, groupOrderCountMax)) {
     const order = waitingOrder(store, name);
-    bytes += order.lines.length;
+    bytes += orderLength(order);
     if (bytes > largeGroupLimits.lineBytes) break;
     orders.push(order);
   }

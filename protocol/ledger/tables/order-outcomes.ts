@@ -7,8 +7,10 @@ import { blobCid } from '../../merkle/blob.ts';
 import {
   noSuccessCode,
   notSmallCode,
+  type OrderContent,
   type OrderResult,
   orderCharges,
+  orderLength,
   orderLimitsOf,
   outcomesRootOf,
   type TableOrder,
@@ -39,13 +41,10 @@ import { type TableRun, type TransitionRecord, tableStore } from './store.ts';
 /** The fee for storing an outcome, in units of price. */
 export const orderFeePrices = 4n;
 /** A large order also pays for the bytes that wait in the state. @see spec/protocol/orders.md Z120 */
-export function orderFee(
-  { lines, size }: Pick<TableOrder, 'lines' | 'size'>,
-  price: bigint,
-): bigint {
-  if (size === 'small') return orderFeePrices * price;
+export function orderFee(order: OrderContent & Pick<TableOrder, 'size'>, price: bigint): bigint {
+  if (order.size === 'small') return orderFeePrices * price;
   mark('Z120');
-  return price * (orderFeePrices + BigInt(lines.length >> 10));
+  return price * (orderFeePrices + BigInt(orderLength(order) >> 10));
 }
 
 /** A new outcome displaces neither the last outcomes of its writer, nor any recent one. */

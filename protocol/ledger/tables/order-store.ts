@@ -25,7 +25,9 @@ import {
   groupTermsShape,
   largeOrderField,
   logNameShape,
+  type OrderContent,
   orderBytesMax,
+  orderLength,
   orderShape,
   outcomesField,
   type TableOrder,
@@ -74,6 +76,7 @@ const endedShape = layouts(
 const orderEntryShape = union({ waiting: struct({ order: orderShape }), ended: endedShape });
 export type OrderEntry = ShapeOf<typeof orderEntryShape>;
 export type EndedOrder = Extract<OrderEntry, { kind: 'ended' }>;
+/** An order's lines and hints have come in one transaction, so together they are less than 512 bytes longer than `bytes`. */
 export const orderEntryCodec: Codec<OrderEntry> = /* @__PURE__ */ codec(
   'order',
   largeOrderLimits.bytes + 1_024,
@@ -98,8 +101,8 @@ const queuedShape = extendedEither(
 export type QueuedOrder = ShapeOf<typeof queuedShape>;
 
 /** @see spec/protocol/orders.md Z120 */
-export function placesOf({ lines }: Pick<TableOrder, 'lines'>): number {
-  return Math.floor((lines.length + orderBytesMax - 1) / orderBytesMax);
+export function placesOf(order: OrderContent): number {
+  return Math.floor((orderLength(order) + orderBytesMax - 1) / orderBytesMax);
 }
 
 const groupShape = struct({

@@ -24,6 +24,7 @@ import type { TableFormat } from './format.ts';
 import {
   batchTagShape,
   entryField,
+  hintsField,
   largeOrderField,
   type OrderSize,
   orderBytesMax,
@@ -122,7 +123,7 @@ export const tableChangeShape = union({
    * in the buckets that it holds in this seat set.
    */
   stored: struct({ table: addressShape, root: cidShape, seatSet: addressShape }),
-  order: extended({ table: addressShape, ...orderFields }, largeOrderField, entryField),
+  order: extended({ table: addressShape, ...orderFields }, largeOrderField, entryField, hintsField),
   convert: struct({ table: addressShape, tag: batchTagShape, budget: tokensShape }),
 });
 export type TableChange = ShapeOf<typeof tableChangeShape>;
@@ -130,6 +131,7 @@ export type TableChangeOf<K extends TableChange['kind']> = Extract<TableChange, 
 
 /** Whether rules with these features know the layout of a change. */
 export function knowsLayout(features: RulesFeatures, change: TableChange): boolean {
+  if ('hints' in change) return features.orderHints;
   if ('entry' in change) return features.tableTransactions;
   if (change.kind === 'order')
     return 'fuelMax' in change
@@ -161,9 +163,9 @@ export function orderOf(
   const { tag, lines, fuel, rounds, program, expected, budget, fuelMax, entry = 'step' } = change;
   const fields = { writer, tag, lines, fuel, rounds, program, expected, budget };
   const sized = orderSizeOf(fuelMax);
-  return sized.size === 'small'
+  return sized.size === 'small' || entry === 'step'
     ? { ...fields, ...sized, entry: 'step' }
-    : { ...fields, ...sized, entry };
+    : { ...fields, ...sized, entry, hints: change.hints ?? null };
 }
 
 /** The ledger runs a conversion as an edit without messages. @see spec/protocol/trie.md Z113 */

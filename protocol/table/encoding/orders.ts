@@ -73,16 +73,32 @@ export const orderFields = {
 export const largeOrderField = { fuelMax: bigUint(largeOrderLimits.fuel, 1n) };
 /** Makes each line of a large order a transaction. Without it, the lines go to the program's `step`. */
 export const entryField = { entry: oneOf(['transact']) };
+/**
+ * One byte for each transaction. Those with equal bytes share a part of their group. A 0 is no hint, and neither
+ * have the lines beyond the end of the string.
+ */
+export const hintsField = { hints: bytesUpTo(largeOrderLimits.messages, 1) };
 const smallOrderFields = { writer: addressShape, ...orderFields };
+const transactionOrderFields = { ...smallOrderFields, ...largeOrderField, ...entryField };
 export const orderShape = layouts(
   variant(struct(smallOrderFields), { size: 'small', entry: 'step' }),
   variant(struct({ ...smallOrderFields, ...largeOrderField }), { size: 'large', entry: 'step' }),
-  variant(struct({ ...smallOrderFields, ...largeOrderField, ...entryField }), {
+  variant(struct(transactionOrderFields), { size: 'large', entry: 'transact', hints: null }),
+  variant(struct({ ...transactionOrderFields, ...hintsField }), {
     size: 'large',
     entry: 'transact',
   }),
 );
 export type TableOrder = ShapeOf<typeof orderShape>;
+
+/** The parts of an order, or of the change that adds it, whose length the writer chooses. */
+export type OrderContent = { readonly lines: Uint8Array; readonly hints?: Uint8Array | null };
+
+/** The length that fees, weights and limits count. @see spec/protocol/orders.md Z120 */
+export function orderLength({ lines, hints }: OrderContent): number {
+  return lines.length + (hints?.length ?? 0);
+}
+
 /** Whether an order is small or large, and the fuel that a large one declares. */
 export type OrderSize =
   | { readonly size: 'small' }

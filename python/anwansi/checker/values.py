@@ -443,7 +443,8 @@ large = dict(fuelMax=uint(2**33, 1))
 order_fields = dict(tag=tokens, lines=data(48_640, 1), fuel=uint(2**30, 1), rounds=uint(8, 1),
                     program=cid, expected=maybe(count), budget=tokens)
 entry_point, outcome_root = dict(entry=word('transact')), dict(outcomes=maybe(digest))
-waiting_order = extended(dict(writer=key, **order_fields), large, entry_point)
+order_hints = dict(hints=data(8_192, 1))
+waiting_order = extended(dict(writer=key, **order_fields), large, entry_point, order_hints)
 log_name = struct(cid=cid, bytes=uint(10 * 2**20, 1))
 order = union(
     waiting=struct(order=waiting_order),
@@ -459,7 +460,7 @@ table_change = union(
     cancel=struct(table=key, writer=key, tag=tokens),
     delete=struct(table=key),
     stored=struct(table=key, root=cid, seatSet=digest),
-    order=extended(dict(table=key, **order_fields), large, entry_point),
+    order=extended(dict(table=key, **order_fields), large, entry_point, order_hints),
     convert=struct(table=key, tag=tokens, budget=tokens))
 patch_name = dict(patch=maybe(cid))
 group_terms = extended(

@@ -558,6 +558,8 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
       order: {
         ...orderName,
         lines: bytes(largeOrderLimits.bytes),
+        // The rest of a transaction.
+        hints: bytes(512),
         fuelMax: largeOrderLimits.fuel,
         size: 'large',
         entry: 'transact',

@@ -100,8 +100,9 @@ function orderOf(lines: readonly unknown[], changes: Partial<LargeOrder> = {}): 
     budget: 0n,
     fuelMax: largeOrderLimits.fuel,
     entry: 'transact',
+    hints: null,
     ...changes,
-  };
+  } as TableOrder;
 }
 
 type Setting = {

@@ -316,7 +316,7 @@ describe('bulk batches', () => {
   });
 });
 
-type LargeOrder = Extract<TableOrder, { size: 'large' }>;
+type LargeOrder = Extract<TableOrder, { size: 'large'; entry: 'step' }>;
 const orderOf = (lines: readonly unknown[], more: Partial<LargeOrder> = {}): TableOrder => ({
   size: 'large',
   entry: 'step',

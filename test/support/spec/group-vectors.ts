@@ -7,6 +7,7 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import {
   groupLogCodec,
+  orderShape,
   type TableOrder,
   type TransactionTerms,
 } from '../../../protocol/table/encoding/orders.ts';
@@ -19,6 +20,7 @@ import { TableHost } from '../tables/model.ts';
 import { viewOfLines } from '../tables/trie-model.ts';
 import { signatureCases } from './signature-vectors.ts';
 import { type Vectors, vectors } from './vector-cases.ts';
+import { withoutTags } from './wire-of-form.ts';
 
 type OrderCase = { readonly lines: readonly string[]; readonly fuelMax?: bigint };
 
@@ -57,6 +59,7 @@ export function groupOf(name: string, program: Uint8Array, cases: readonly Order
       fuelMax,
       size: 'large',
       entry: 'transact',
+      hints: null,
     }),
   );
   return { name, program, separator, rows, terms, orders };
@@ -143,7 +146,7 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
 /** Vectors have only what is encoded, and so no tags. */
 function storedFields({ terms: { allows: _, rules, ...always }, orders, ...group }: Group) {
   const terms = { ...always, ...(rules !== null && { rules }) };
-  return { ...group, terms, orders: orders.map(({ size: _size, ...order }) => order) };
+  return { ...group, terms, orders: orders.map((order) => withoutTags(order, orderShape)) };
 }
 
 function storedResult(group: Group) {

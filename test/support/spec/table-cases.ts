@@ -302,7 +302,9 @@ export const trieTypes: readonly WireType[] = [
             order: {
               ...entry.order,
               ...large,
-              entry: d.flag() ? ('transact' as const) : ('step' as const),
+              ...(d.flag()
+                ? { entry: 'transact' as const, hints: null }
+                : { entry: 'step' as const }),
             },
           };
     },
@@ -371,7 +373,11 @@ export function transactionLog(d: Draw, rules: number | null): GroupLog {
   const told = { owners: control(d).owners, createdMs: count(d), rules };
   return {
     terms: { ...terms, allows: 'transactions', format: 2, ...told },
-    orders,
+    orders: orders.map((one) =>
+      rules !== null && one.entry === 'transact' && d.flag()
+        ? { ...one, hints: d.bytes(d.int(8, 1)) }
+        : one,
+    ),
     outcomes: orders.map(() => d.bytes(d.below(20))),
   };
 }

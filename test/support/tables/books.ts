@@ -56,7 +56,7 @@ export async function builtLedger(name: 'ledger' | 'ledger2'): Promise<Ledger> {
       budget: 0n,
       fuelMax: largeOrderLimits.fuel,
       size: 'large',
-      entry: name === 'ledger2' ? 'transact' : 'step',
+      ...(name === 'ledger2' ? { entry: 'transact', hints: null } : { entry: 'step' }),
     };
     const terms: GroupTerms = {
       allows: 'transactions',

@@ -57,7 +57,7 @@ export async function memoryTable(
         budget: 0n,
         fuelMax: largeOrderLimits.fuel,
         size: 'large',
-        entry,
+        ...(entry === 'step' ? { entry } : { entry, hints: null }),
       };
       const terms: GroupTerms = {
         allows: 'transactions',
