@@ -150,7 +150,7 @@ export type { BatchTicket } from './tables/write/follow.ts';
 export type { AppliedPiece, TransactionReply } from './tables/write/result.ts';
 export type { WriteDeadline } from './tables/write/write-deadline.ts';
 export type { WriteError } from './tables/write/write-error.ts';
-export type { TableWriter, WriteOutcome } from './tables/writer/writer.ts';
+export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/writer/writer.ts';
 export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';
 export type { RefusalOf, TableClient } from './typed/client-types.ts';

@@ -170,7 +170,7 @@ export type OperationKind = 'transaction' | 'signed' | 'query' | 'bulk' | 'impor
 export type TransactionOptions<Input> = {
   /**
    * Names what calls have in common, such as their warehouse, so that they run in the same part of a group.
-   * The client calls it with the input as the caller gave it. It never changes a result.
+   * The client calls it with a copy of the input, before the schema has checked it. It never changes a result.
    */
   readonly hint?: (input: Input) => string | number | null | undefined;
 };

@@ -143,7 +143,7 @@ const calls = {
     allSafeguards.filter((safeguard) => safeguard !== 'dryRun'),
   ],
   'tables.writer': [{ ...deadline, program: true, entry: true, fuel: true }, allSafeguards],
-  'writer.send': [deadline, allSafeguards],
+  'writer.send': [{ ...deadline, hint: true }, allSafeguards],
   'tables.create': [creating, [...adminSafeguards, 'rows', 'lossExponent', 'groupKey']],
   'tables.configure': [settings, [...adminSafeguards, 'lossExponent']],
   'tables.convert': [{ onProgress: true }, adminSafeguards],

@@ -7,7 +7,7 @@ import type { TrieOpener } from '../tables/read/version-reader.ts';
 import type { TransitionOptions } from '../tables/write/request.ts';
 import type { AppliedBatch } from '../tables/write/result.ts';
 import type { WriteDeadline } from '../tables/write/write-deadline.ts';
-import type { WriteOutcome } from '../tables/writer/writer.ts';
+import type { WriteOutcome, WriterSendOptions } from '../tables/writer/writer.ts';
 
 /** How recent the version of a read must be. */
 export type RecencyOptions = {
@@ -52,7 +52,7 @@ export type TableAccess = {
   readonly writer: string;
   /** Never returns an earlier version than any call of this object has returned before. */
   readonly latest: (recency: RecencyOptions) => Promise<OpenedVersion>;
-  readonly send: (line: TableMessage, deadline: WriteDeadline) => Promise<SentCall>;
+  readonly send: (line: TableMessage, options: WriterSendOptions) => Promise<SentCall>;
   /** Sends lines, or a message for each row, to `step`. */
   readonly apply: (
     batch: TableBatch | null,

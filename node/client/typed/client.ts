@@ -1,11 +1,11 @@
 /**
  * The typed client of a table that runs a definition (`node/definition/`).
  *
- * The caller's copy of the definition gives only names, types and the defaults of rows: every decision comes
- * from the program that is installed.
+ * The caller's copy of the definition gives only names, types, hints and the defaults of rows: every decision
+ * comes from the program that is installed.
  * The other files here therefore work by name, and also serve the command line.
  *
- * - `calls.ts` sends transactions and signed calls, and `bulk-calls.ts` the batches that are split.
+ * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` the batches that are split.
  * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it, and
  *   `events.ts` follows a stream.
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
@@ -40,6 +40,7 @@ import {
 import type { TableClient } from './client-types.ts';
 import { collectionOf } from './collections.ts';
 import { type EventReadOptions, followEvents, readEvents } from './events.ts';
+import { withHints } from './hints.ts';
 import { networkAccess } from './network.ts';
 import { askProgram } from './reads.ts';
 
@@ -123,9 +124,10 @@ function streamOf(access: TableAccess, name: string, closed: AbortSignal): objec
 /** @param closing - Is aborted by `$close`. */
 export function typedClient<T extends TableDefinition>(
   { data, operations }: T,
-  access: TableAccess,
+  table: TableAccess,
   closing = new AbortController(),
 ): TableClient<T> {
+  const access = withHints(table, operations);
   const each = <Part>(
     parts: Readonly<Record<string, Part>>,
     open: (access: TableAccess, name: string, part: Part) => object,

@@ -103,8 +103,8 @@ export async function networkAccess(
     address,
     writer: hex(session.account),
     latest,
-    send: async (line, deadline) => {
-      const outcome = await writer.send(line, deadline);
+    send: async (line, options) => {
+      const outcome = await writer.send(line, options);
       const prove = async (): Promise<Uint8Array> =>
         (await tables.proveOutcome(address, outcome.receipt, { position: outcome.line })).proof;
       return { ...outcome, prove };

@@ -62,7 +62,10 @@ export type { AppliedBatch, ApplyProgress, TicketKeeper, TransitionOptions };
 
 /** A writer also chooses the size of its orders, and limits its bulk batches. */
 type BatchOptions = TransitionOptions &
-  Pick<OrderRequest, 'concurrentCount' | 'fuelMax' | 'isLean' | 'onFuel' | 'onOrdered'> & {
+  Pick<
+    OrderRequest,
+    'concurrentCount' | 'fuelMax' | 'hints' | 'isLean' | 'onFuel' | 'onOrdered'
+  > & {
     readonly bulkSlots?: Semaphore;
   };
 

@@ -69,7 +69,7 @@ export function affordableBudget(
 export function orderBudget(
   session: TableSession,
   { head, status, tokens }: OrderBasis,
-  { lines, fuelMax }: Pick<TableChangeOf<'order'>, 'lines' | 'fuelMax'>,
+  { lines, hints, fuelMax }: Pick<TableChangeOf<'order'>, 'lines' | 'hints' | 'fuelMax'>,
   {
     budget: given,
     concurrentCount,
@@ -79,7 +79,7 @@ export function orderBudget(
   // A lane needs at most one seat more than consensus tolerates as faulty.
   const rate = price * BigInt(Math.ceil(status.seats / 3));
   const listFuel = listFuelOf(head);
-  const order = { lines, ...orderSizeOf(fuelMax) };
+  const order = { lines, hints: hints ?? null, ...orderSizeOf(fuelMax) };
   const growthMax = orderGrowthMax + (order.size === 'large' ? lineGrowthFactor * lines.length : 0);
   const charge = (fuel: bigint, growth: number): bigint => {
     const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });

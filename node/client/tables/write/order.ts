@@ -15,6 +15,7 @@ import {
 } from '../../../../protocol/table/encoding/orders.ts';
 import { messageFuelMax, roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
 import { lifeMs } from '../../../api-schema/bids.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { wait } from '../../../base/async.ts';
@@ -22,6 +23,7 @@ import { transactionFuel } from '../../../base/defaults.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { outcomeText, transactOn } from '../../accounts/transaction.ts';
+import { rulesOf } from '../../http/catch-up.ts';
 import { isRefusal, nullIfCode, nullIfFailed } from '../../http/error.ts';
 import { keepsOrderSmall, listFuelOf } from '../legacy/paged-writes.ts';
 import {
@@ -50,6 +52,8 @@ export type OrderRequest = Pick<TransitionOptions, CallerOptions> & {
   readonly batch: TableBatch;
   /** Makes the order large, if {@link allowsLargeOrder}. Transactions always make it large. */
   readonly fuelMax?: bigint | undefined;
+  /** One byte for each transaction. They must fit into the order together with the batch. */
+  readonly hints?: Uint8Array | undefined;
   /** Declares little fuel for transactions. Only for a caller that sends them again if it is too little. */
   readonly isLean?: boolean | undefined;
   /** Called with the fuel that the order's messages have used, if its cost shows that. */
@@ -251,20 +255,30 @@ function forget(order: OrderInFlight): void {
   order.request.fate.ruleOutAttempt();
 }
 
+/** Earlier rules would refuse the field. A hint changes no result, so it is left out. */
+function hintsField(
+  { genesis }: TableSession,
+  { hints }: OrderRequest,
+  { status }: OrderBasis,
+): Pick<TableChangeOf<'order'>, 'hints'> {
+  return hints?.length && featuresOf(rulesOf(status, genesis)).orderHints ? { hints } : {};
+}
+
 /** The fields of an order that depend on its entry point. */
 async function entryFields(
   session: TableSession,
   request: OrderRequest,
   basis: OrderBasis,
-): Promise<Pick<TableChangeOf<'order'>, 'fuel' | 'fuelMax' | 'entry'>> {
+): Promise<Pick<TableChangeOf<'order'>, 'fuel' | 'fuelMax' | 'entry' | 'hints'>> {
   const { batch, entry: asked, fuelMax, concurrentCount } = request;
   const entry = await entryFor(session, basis.head, { batch, entry: asked });
   if (entry === 'transact') {
     const { fuel = transactionFuel } = request;
     assert(!request.isLean || !request.sharedTag, 'a write with an id has no second try');
-    if (request.isLean) return { fuel, fuelMax: leanFuel(fuel), entry };
+    const fields = { fuel, entry, ...hintsField(session, request, basis) };
+    if (request.isLean) return { ...fields, fuelMax: leanFuel(fuel) };
     const learned = concurrentCount === undefined ? undefined : fuelMax;
-    return { fuel, fuelMax: fuelForTransactions(batch.count, fuel, learned), entry };
+    return { ...fields, fuelMax: fuelForTransactions(batch.count, fuel, learned) };
   }
   const wanted = orderSizeOf(fuelMax);
   const isLarge = wanted.size === 'large' && allowsLargeOrder(session, request, basis);

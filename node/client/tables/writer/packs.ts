@@ -41,6 +41,7 @@ import { asWriteError } from '../write/write-error.ts';
 import type { AbandonedOrders } from './abandoned.ts';
 import type { WriterBacklog } from './backlog.ts';
 import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
+import { hintsOfPack } from './hints.ts';
 import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
 import type { OrderSize } from './order-size.ts';
 import type { OverloadGuard, TimedMessage } from './overload.ts';
@@ -86,7 +87,7 @@ export type WriteOutcome = {
 
 type PackOptions = Pick<
   OrderRequest,
-  'fuelMax' | 'isLean' | 'onFuel' | 'onOrdered' | 'onProgress' | 'concurrentCount'
+  'fuelMax' | 'hints' | 'isLean' | 'onFuel' | 'onOrdered' | 'onProgress' | 'concurrentCount'
 > &
   Pick<TransitionOptions, 'signal' | 'tickets'>;
 
@@ -115,6 +116,8 @@ export type WriterParts = {
 
 export type QueuedMessage = TimedMessage & {
   readonly line: Uint8Array;
+  /** The byte that the order carries for it, or 0. */
+  readonly hint: number;
   readonly hasDeadline: boolean;
   readonly resolve: (outcome: WriteOutcome) => void;
   readonly reject: (error: unknown) => void;
@@ -300,6 +303,7 @@ function takePack(
   const { queue, overload } = writer;
   const pack: QueuedMessage[] = [];
   let bytes = 0;
+  let hintBytes = 0;
   while (pack.length < countMax) {
     const next = queue.shift();
     if (next === undefined) break;
@@ -309,7 +313,8 @@ function takePack(
       break;
     }
     bytes += next.line.length;
-    if (bytes > bytesMax && pack.length > 0) {
+    if (next.hint !== 0) hintBytes = pack.length + 1;
+    if (bytes + hintBytes > bytesMax && pack.length > 0) {
       queue.unshift([next]);
       return { pack, bytes: Infinity };
     }
@@ -334,7 +339,8 @@ async function sendPack(
   };
   for (const message of pack) message.leaveOrder = leaveOrder;
   const isLarge = parts.isLarge();
-  const places = isLarge ? placesOf({ lines: bytes }) : 1;
+  const hints = hintsOfPack(pack);
+  const places = isLarge ? placesOf({ lines: bytes, hints }) : 1;
   const leave = isLarge && bytes.length > unpacedBytesMax ? window.enter(bytes.length) : null;
   const onOrdered = (): void => {
     leave?.(true);
@@ -346,6 +352,7 @@ async function sendPack(
   try {
     const applied = await parts.apply(bytes, pack.length, {
       ...options,
+      hints,
       concurrentCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
       signal: stop?.signal,
       onProgress: (progress) => {

@@ -10,6 +10,7 @@ import { asWriteError } from '../write/write-error.ts';
 import { abandonedOrders } from './abandoned.ts';
 import { writerBacklog } from './backlog.ts';
 import { failureRate } from './culprits.ts';
+import { hintByte } from './hints.ts';
 import { largeSize } from './large-size.ts';
 import { orderSize } from './order-size.ts';
 import { overloadGuard } from './overload.ts';
@@ -26,6 +27,16 @@ export type { WriteOutcome, WriterParts };
 
 /** The number of unsent messages from which `ready` waits, by the size of the network's orders. */
 const queuedCountMax = { small: 4_096, large: 16_384 };
+
+/** The options of one message of a writer. */
+export type WriterSendOptions = WriteDeadline & {
+  /**
+   * What this transaction has in common with others, such as a warehouse. Transactions with equal hints run in
+   * the same part of their group. A hint never changes a result, and is not sent before rules 7.
+   */
+  readonly hint?: string | number | null | undefined;
+};
+
 /** Sends the messages of any number of concurrent callers to one table. */
 export type TableWriter = {
   /**
@@ -34,7 +45,7 @@ export type TableWriter = {
    */
   readonly send: (
     message: Pick<TableMessage, 'key' | 'message'>,
-    options?: WriteDeadline,
+    options?: WriterSendOptions,
   ) => Promise<WriteOutcome>;
   /** Resolves when few messages are queued. Await it before each `send` that you do not await. */
   readonly ready: () => Promise<void>;
@@ -91,7 +102,8 @@ export function openWriter(parts: WriterParts): TableWriter {
       options ?? {};
     checkDeadline({ timeoutMs });
     schedule();
-    return queueMessage(parts, queue, line, { timeoutMs, signal }, now());
+    const content = { line, hint: hintByte(options?.hint) };
+    return queueMessage(parts, queue, content, { timeoutMs, signal }, now());
   };
   const waitFor = (event: keyof typeof waiting): Promise<void> =>
     new Promise((resolve) => {
@@ -118,7 +130,7 @@ export function openWriter(parts: WriterParts): TableWriter {
 function queueMessage(
   { explain }: WriterParts,
   queue: Deque<QueuedMessage>,
-  line: Uint8Array,
+  { line, hint }: Pick<QueuedMessage, 'line' | 'hint'>,
   deadline: WriteDeadline,
   queuedMs: number,
 ): Promise<WriteOutcome> {
@@ -127,6 +139,7 @@ function queueMessage(
   const outcome = new Promise<WriteOutcome>((resolve, reject) => {
     const queued: QueuedMessage = {
       line,
+      hint,
       hasDeadline,
       queuedMs,
       timeoutMs: deadline.timeoutMs ?? Infinity,
