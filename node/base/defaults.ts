@@ -43,3 +43,6 @@ export const defaultScrubIntervalMs = 24 * 3_600_000;
 
 /** The lowest memory cap of a peer: the pieces of a blob must fit in its share for pending writes. */
 export const peerMemoryBytesMin = 2 ** 25;
+
+/** More than a computer has cores, so a larger number of sandboxes is a typing error. */
+export const sandboxCountMax = 1_024;

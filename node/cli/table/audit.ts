@@ -62,7 +62,7 @@ export const tableAudit = defineCommand({
     ).flat();
     const { printReport, verdictCode } = await import('../verify/print-report.ts');
     let exitCode: number | undefined;
-    await withTables(context, values, 'read', async ({ tables, table }) => {
+    await withTables(context, values, 'replay', async ({ tables, table }) => {
       const { report, edits, evidence } = await tables.audit(table, {
         since,
         saved,

@@ -48,7 +48,7 @@ export const tableWatch = defineCommand({
     since: countOption('VERSION', 'The last version that you have processed.'),
   },
   run: (context, values) =>
-    withTables(context, values, 'read', async ({ tables, table }) => {
+    withTables(context, values, 'replay', async ({ tables, table }) => {
       const { output } = context;
       let wasStale = false;
       const onHead = ({ timeMs }: { readonly timeMs: number }): void => {
@@ -98,7 +98,7 @@ export const tableMirror = defineCommand({
     metricsPort: countOption('PORT', "Serve the mirror's lag at /metrics on 127.0.0.1.", 0, 65_535),
   },
   run: (context, values) =>
-    withTables(context, values, 'read', async ({ tables, table, session }) => {
+    withTables(context, values, 'replay', async ({ tables, table, session }) => {
       const { output } = context;
       const { runMirror } = await import('../../mirror/mirror.ts');
       const { since, once, skipGaps, metricsPort } = values;

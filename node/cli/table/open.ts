@@ -16,7 +16,7 @@ import { keyFile } from '../connection/account-options.ts';
 import { checkNetwork } from '../connection/check-network.ts';
 import { askNode, nodeOptions, shortened, waitNotes, withFateOf } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
-import { sandboxFor } from '../connection/sandbox.ts';
+import { sandboxCount, sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -58,15 +58,16 @@ export type Opened = {
 
 /**
  * @param use - A `report` repeats what the node says, and ignores `--trust`. Only a `write` needs a key
- *   for another owner's table.
+ *   for another owner's table. A `replay` is a read that runs whole groups, so it gets several sandboxes.
  */
 export function withTables(
   context: Context,
   values: TableValues,
-  use: 'report' | 'read' | 'write',
+  use: 'report' | 'read' | 'replay' | 'write',
   work: (opened: Opened) => Promise<void>,
   noteTrust: (note: string) => void = context.output.note,
 ): Promise<void> {
+  const sandboxes = use === 'replay' ? sandboxCount(context) : 1;
   return askNode(values, context, async (node) => {
     const { signal } = context;
     const [{ openSession, tableAccountOf }, genesis] = await Promise.all([
@@ -89,7 +90,7 @@ export function withTables(
       retryPolicy: waitNotes(node.url, context),
       keys: needsKey ? await keysOf(values, genesis, context) : undefined,
       trust: values.trust === undefined ? undefined : trust,
-      executor: () => sandboxFor(context),
+      executor: () => sandboxFor(context, sandboxes),
     });
     const warnOfSpace = spaceWarner(context.output.warn);
     const session = { ...opened, explainsRefusals: true, warnOfSpace };

@@ -60,7 +60,7 @@ const memoryCheckMs = 100;
 
 export type ExecutorOptions = {
   /** Number of children that run at once. Defaults to the number of cores. */
-  readonly children?: number;
+  readonly children?: number | undefined;
   /** Directories that hold programs and items; they must exist. Children can read nothing else. */
   readonly readable: readonly string[];
   /**

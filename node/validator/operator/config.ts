@@ -16,6 +16,7 @@ import {
   defaultPorts,
   defaultScrubIntervalMs,
   peerMemoryBytesMin,
+  sandboxCountMax,
 } from '../../base/defaults.ts';
 import { readBounded } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
@@ -235,6 +236,16 @@ export const configSchema = z.strictObject({
       .default(true)
       .describe(
         'Whether a node that is far behind skips to a snapshot, which leaves a gap in its history.',
+      ),
+  }),
+  sandboxes: z.strictObject({
+    count: z
+      .int()
+      .min(1)
+      .max(sandboxCountMax)
+      .optional()
+      .describe(
+        'Number of sandboxes that run transactions at once, and the same for jobs. Default: the number of cores.',
       ),
   }),
   fleet: z.strictObject({

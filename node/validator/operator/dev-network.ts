@@ -111,6 +111,7 @@ export async function startDevTogether(layout: DevLayout, log: Log): Promise<Dev
       collections: {},
       blobs: {},
       history: {},
+      sandboxes: {},
       fleet: {},
       log: {},
     });

@@ -173,6 +173,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   opened.add('the scratch folder', () => rm(scratch, { recursive: true, force: true }));
   const stores = await allowedStores(config.stores ?? [], paths.data);
   const pool = await createExecutor({
+    children: config.sandboxes.count,
     readable: [blobs, scratch],
     tableReadable: await tableReadableOf(paths.data),
   });

@@ -18,6 +18,7 @@ export async function startObserver(
   directory: string,
   lines = '',
   log = openLog('silent', process.stderr),
+  ...more: typeof servers
 ) {
   const paths = await operatorPaths(directory);
   await makeKeys(paths);
@@ -33,7 +34,8 @@ export async function startObserver(
   const sources = { flags, environment: {}, file: paths.config, fileGiven: true };
   const { config } = await settleConfig(sources);
   const role = 'observer';
-  const node = await startValidator({ paths, config, genesisFile: null, role, log, servers });
+  const options = { paths, config, genesisFile: null, log, servers: [...servers, ...more] };
+  const node = await startValidator({ ...options, role });
   const [api, metrics] = node.servers.map(({ address }) => address) as [string, string];
   const bearer = { authorization: `Bearer ${readFileSync(paths.apiToken, 'utf8').trim()}` };
   const environment = { ANWANSI_DATA_DIR: paths.data, ANWANSI_API_PORT: new URL(api).port };

@@ -32,6 +32,7 @@ const defaults: Config = configSchema.parse({
   collections: {},
   blobs: {},
   history: {},
+  sandboxes: {},
   log: {},
 });
 
