@@ -3,7 +3,7 @@
  * can all import. The functions here only check a definition and collect it as plain data.
  *
  * - `program.ts` turns a definition into `transact`, and `bulk.ts` into `step`.
- * - `rows.ts` is the `db` of an operation. `indexes.ts`, `events.ts` and `ids.ts` keep the other rows.
+ * - `rows.ts` is the `db` of an operation. `indexes.ts`, `counters.ts`, `events.ts` and `ids.ts` keep the other rows.
  * - `stored.ts` takes rows through their schemas, and `inputs.ts` inputs and events. `patterns.ts` lets compiled
  *   code stand in for simple schemas.
  * - `keys.ts` has all keys, and `list.ts` reads a page of an index. Clients use both on proved rows.
@@ -13,6 +13,7 @@
  * docs/reference/definition-format.md describes the keys and messages.
  */
 import { checkFields, checkSchema, checkSurplus, demand, isRecord, taking } from './checks.ts';
+import { checkCounter } from './counters.ts';
 import { idLifetimeMsMin } from './ids.ts';
 import { builtInRefusals } from './refusals.ts';
 import type {
@@ -105,8 +106,8 @@ export function collection<
 }
 
 function checkData(data: DataDeclaration): void {
-  checkFields('defineData', data, ['rows', 'settings', 'events', 'refusals']);
-  const { rows, settings, events = {}, refusals = [] } = data;
+  checkFields('defineData', data, ['rows', 'counters', 'settings', 'events', 'refusals']);
+  const { rows, counters = {}, settings, events = {}, refusals = [] } = data;
   checkNames('collection', rows, ['settings']);
   for (const [name, { schema, indexes }] of Object.entries(rows)) {
     demand(indexes !== undefined, `declare ${name} as collection(schema, indexes)`);
@@ -118,6 +119,8 @@ function checkData(data: DataDeclaration): void {
         demand(typeof one === 'function', `the index ${index} takes functions of a row`);
     }
   }
+  checkNames('counter', counters, ['settings']);
+  for (const [name, declared] of Object.entries(counters)) checkCounter(data, name, declared);
   if (settings !== undefined) checkSchema('settings', settings);
   checkNames('stream', events);
   for (const [name, stream] of Object.entries(events)) {

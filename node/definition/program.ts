@@ -1,7 +1,7 @@
 /** Turns a definition into the two entry points of a table's program. */
 import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
 import { demand, hasOnly, taking } from './checks.ts';
-import { emitterOf, removeExpiredEvents } from './events.ts';
+import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { parserOf } from './inputs.ts';
 import { settingsKey } from './keys.ts';
@@ -67,7 +67,7 @@ type MessageHandler = (message: Record<string, unknown>, context: PlainContext) 
 function handlersFor(
   call: RunningCall,
   { data, options: { ids = {}, passkeys } }: TableDefinition,
-  { runSigned, hashJson, jsonWithin }: ProvidedFunctions,
+  { runSigned, hashJson, jsonWithin, trimStreams }: ProvidedFunctions,
 ): (operation: TableOperation) => MessageHandler {
   const { lifetimeMs = idLifetimeMsDefault } = ids;
   const { reading, writing: db } = databasesOf(call, data);
@@ -89,7 +89,7 @@ function handlersFor(
     );
     const run = (context: object, input: unknown): unknown => {
       const reply = operation.run!(context, parse(input)) ?? null;
-      if (call.emitted.length > 0) removeExpiredEvents(call, data);
+      trimStreams();
       return reply;
     };
     switch (operation.kind) {
@@ -148,7 +148,6 @@ export function programOfDefinition(
     table: '',
     timeMs: 0,
     number: 0,
-    emitted: [],
     refuse,
     runtime: provided,
   };
@@ -165,7 +164,6 @@ export function programOfDefinition(
     call.table = context.table;
     call.timeMs = context.timeMs;
     call.number++;
-    call.emitted = [];
     const { key } = context;
     if (key === '$describe') return { reply: outlineOf(definition) };
     const { kind, handle } = operations.get(key) ?? refuse('unknown-operation', key);

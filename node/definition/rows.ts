@@ -1,5 +1,6 @@
-/** The `db` of an operation: typed collections and settings over the table's plain rows. */
+/** The `db` of an operation: typed collections, counters and settings over the table's plain rows. */
 import { demand, taking } from './checks.ts';
+import { openCounter } from './counters.ts';
 import { type CollectionRules, collectionRules, moveEntries } from './indexes.ts';
 import { fitsBytes, indexStatePrefix, isStorable, rowKey, settingsKey } from './keys.ts';
 import { listRows, type RowRead } from './list.ts';
@@ -159,6 +160,11 @@ export function databasesOf(call: RunningCall, data: DataDeclaration) {
     const opened = { name, indexes: declared.indexes, rules };
     reading[name] = collectionReader(call, opened);
     writing[name] = { ...reading[name], ...collectionWriter(call, opened) };
+  }
+  for (const [name, declared] of Object.entries(data.counters ?? {})) {
+    const { reader, writer } = openCounter(call, name, declared);
+    reading[name] = reader;
+    writing[name] = writer;
   }
   return {
     reading: { ...reading, settings: { get: settings.get } },

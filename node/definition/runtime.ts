@@ -11,6 +11,13 @@ export type PlainRows = {
   readonly range: (prefix: string, options: { from: string; limit: number }) => KeyedValue[];
 };
 
+/** `reason` refuses a call that would leave the counter out of bounds. */
+export type CounterRules = {
+  readonly min: number | null;
+  readonly max: number | null;
+  readonly reason: string;
+};
+
 export type RuntimeFunctions = ValueFunctions & {
   readonly compare: KeyOrder;
   /** The JSON of a row, or `null`. */
@@ -24,10 +31,15 @@ export type RuntimeFunctions = ValueFunctions & {
   readonly isId: (id: unknown) => true | undefined;
   /** Writes a row, given the result of `lineOf`. */
   readonly setLine: (key: string, line: string) => void;
-  /** `cleanup.js` explains this and the next three. */
+  /** A counter's value with the call's own additions, or NaN if its row has something else. */
+  readonly count: (key: string) => number;
+  /** These two read no row. They take effect when the call ends, as `updates.js` explains. */
+  readonly add: (key: string, amount: number, rules: CounterRules) => void;
+  readonly append: (key: string, entry: unknown, keptFromMs: number) => void;
+  /** Lets the call's appends remove entries from before their `keptFromMs`, with the keys that it has left. */
+  readonly trimStreams: () => void;
+  /** `cleanup.js` explains these two. */
   readonly spareKeys: (wanted: number) => number;
-  readonly timeOf: (key: string) => number;
-  readonly removeNumbered: (prefix: string, first: number, count: number) => void;
   readonly removeExpired: (
     range: RangeRead & { readonly removedMax: number; readonly keptFromMs: number },
   ) => string | null;
@@ -40,8 +52,6 @@ export type RunningCall = {
   timeMs: number;
   /** Differs from that of the previous call, which shares this object if the source runs. */
   number: number;
-  /** The streams that this call has emitted to, with the number of their last event before it. */
-  emitted: { readonly stream: string; readonly lastBefore: number; first: number; last: number }[];
   readonly refuse: Refuser;
   readonly runtime: RuntimeFunctions;
 };

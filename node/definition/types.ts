@@ -35,9 +35,18 @@ export type CollectionDeclaration<
 
 export type StreamDeclaration = { readonly schema: StandardSchema; readonly lifetimeMs: number };
 
+/** Counters of one kind, each with an id and a whole number that starts at 0. */
+export type CounterDeclaration = {
+  readonly min?: number;
+  readonly max?: number;
+  /** The declared code that refuses a call if it would take a counter out of bounds. Default: `invalid-row`. */
+  readonly refusal?: string;
+};
+
 /** What a table stores, and how it can refuse a call. */
 export type DataDeclaration = {
   readonly rows: Readonly<Record<string, CollectionDeclaration>>;
+  readonly counters?: Readonly<Record<string, CounterDeclaration>>;
   readonly settings?: StandardSchema;
   readonly events?: Readonly<Record<string, StreamDeclaration>>;
   readonly refusals?: readonly string[];
@@ -50,6 +59,11 @@ export type CollectionsOf<T extends WithData> = T['data']['rows'];
 export type StreamsOf<T extends WithData> = T['data'] extends { readonly events: infer Streams }
   ? { [Name in keyof Streams]: Streams[Name] extends { readonly schema: infer S } ? S : never }
   : Record<never, never>;
+export type CounterNames<T extends WithData> = T['data'] extends {
+  readonly counters: infer Counters;
+}
+  ? keyof Counters
+  : never;
 export type OwnRefusal<T extends WithData> = T['data'] extends {
   readonly refusals: readonly (infer Code extends string)[];
 }
@@ -108,13 +122,29 @@ export type CollectionWriter<S> = {
   readonly delete: (id: string) => void;
 };
 
+export type CounterReader = {
+  /** The value with this call's own additions. A call that reads a counter depends on all others that add to it. */
+  readonly get: (id: string) => number;
+  /** The counter's key in the table. */
+  readonly key: (id: string) => string;
+};
+
+export type CounterWriter = {
+  /** Adds a whole number without reading the counter. Its bounds are checked after the operation has returned. */
+  readonly add: (id: string, amount: number) => void;
+};
+
 type ReadableRows<T extends WithData> = {
   readonly [Name in keyof CollectionsOf<T>]: CollectionReader<CollectionsOf<T>[Name]>;
-} & { readonly settings: { readonly get: () => SchemaOutput<SettingsSchema<T>> } };
+} & { readonly [Name in CounterNames<T>]: CounterReader } & {
+  readonly settings: { readonly get: () => SchemaOutput<SettingsSchema<T>> };
+};
 
 type WritableRows<T extends WithData> = {
   readonly [Name in keyof CollectionsOf<T>]: CollectionWriter<CollectionsOf<T>[Name]['schema']>;
-} & { readonly settings: { readonly set: (value: SchemaInput<SettingsSchema<T>>) => void } };
+} & { readonly [Name in CounterNames<T>]: CounterWriter } & {
+  readonly settings: { readonly set: (value: SchemaInput<SettingsSchema<T>>) => void };
+};
 
 /** What a query can use. Write it as `QueryContext<typeof data>`. */
 export type QueryContext<T extends WithData> = {

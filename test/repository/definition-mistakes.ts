@@ -28,3 +28,12 @@ data.transaction(({ refuse }) => refuse('denied'));
 data.transaction(({ db }) => db.notes.set('a', {}));
 // @ts-expect-error: a write in a query
 data.query(({ db }) => db.notes.set('a', {}));
+
+const counted = defineData({ rows: {}, counters: { sold: { min: 0 } } });
+counted.transaction(({ db }) => db.sold.add('a', db.sold.get('b')));
+// @ts-expect-error: a counter cannot be set
+counted.transaction(({ db }) => db.sold.set('a', 1));
+// @ts-expect-error: an addition in a query
+counted.query(({ db }) => db.sold.add('a', 1));
+// @ts-expect-error: a wrong counter name
+await shop.$counters.sold.get('a');

@@ -6,6 +6,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
 import { build } from 'esbuild';
 import { assert } from '../../../protocol/assert.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { textOfBytes } from '../../../protocol/table/row.ts';
 import type { ImportReader } from '../../../protocol/table/transact/message.ts';
 import { runSequence, type SequenceCall } from '../../../protocol/table/transact/sequence.ts';
@@ -75,8 +76,10 @@ async function loadRuntime() {
     copy: (value, pattern) => current().copy(value, pattern),
     compare: (a, b) => current().compare(a, b),
     spareKeys: (wanted) => current().spareKeys(wanted),
-    timeOf: (key) => current().timeOf(key),
-    removeNumbered: (...rows) => current().removeNumbered(...rows),
+    count: (key) => current().count(key),
+    add: (...addition) => current().add(...addition),
+    append: (...event) => current().append(...event),
+    trimStreams: () => current().trimStreams(),
     removeExpired: (range) => current().removeExpired(range),
   };
   const declineToEncode = (): undefined => undefined;
@@ -97,6 +100,9 @@ async function loadRuntime() {
   return { provided, run };
 }
 
+/** Stands for the trap of a built program. */
+class ForbiddenRead extends Error {}
+
 const noReads: RowReader = () => {
   throw new Error('a step reads no rows');
 };
@@ -112,10 +118,11 @@ async function sourceExecutor(definition: TableDefinition): Promise<Executor> {
       const answer = read(utf8ToBytes(request));
       if (answer !== null) return textOfBytes(answer);
       hasTrapped = true;
-      throw new Error('the read is not allowed');
+      throw new ForbiddenRead('the read is not allowed');
     };
     return run(program, readRow, (kit) => {
-      const value = utf8ToBytes(kit.transact(textOfBytes(input)));
+      const output = unlessThrown(ForbiddenRead, () => kit.transact(textOfBytes(input)));
+      const value = utf8ToBytes(output ?? '');
       return { value, hasTrapped, source: kit.where() };
     });
   };

@@ -3,6 +3,7 @@ import type { BuiltInRefusal } from '../../definition/refusals.ts';
 import type {
   CollectionDeclaration,
   CollectionsOf,
+  CounterNames,
   IndexGroup,
   IndexPage,
   ListArguments,
@@ -79,6 +80,13 @@ type CollectionClient<C extends CollectionDeclaration, Row = SchemaOutput<C['sch
   readonly key: (id: string) => string;
 };
 
+type CounterClient = {
+  /** `value` is 0 if nothing has been added. */
+  readonly get: (id: string, options?: RecencyOptions) => Promise<ProvedValue<number>>;
+  /** The counter's key in the table. */
+  readonly key: (id: string) => string;
+};
+
 type StreamClient<Value> = {
   readonly read: (options?: EventReadOptions) => Promise<StreamPage<Value>>;
   /** Yields each event, and waits for more. */
@@ -92,6 +100,7 @@ export type TableClient<T extends TableDefinition> = {
   readonly $rows: {
     readonly [Name in keyof CollectionsOf<T>]: CollectionClient<CollectionsOf<T>[Name]>;
   };
+  readonly $counters: { readonly [Name in CounterNames<T>]: CounterClient };
   readonly $events: {
     readonly [Name in keyof StreamsOf<T>]: StreamClient<SchemaOutput<StreamsOf<T>[Name]>>;
   };

@@ -38,7 +38,7 @@ import {
   takingAtMost,
 } from './calls.ts';
 import type { TableClient } from './client-types.ts';
-import { collectionOf } from './collections.ts';
+import { collectionOf, counterOf } from './collections.ts';
 import { type EventReadOptions, followEvents, readEvents } from './events.ts';
 import { withHints } from './hints.ts';
 import { networkAccess } from './network.ts';
@@ -136,6 +136,7 @@ export function typedClient<T extends TableDefinition>(
   return {
     ...each(operations, methodOf.bind(null, data)),
     $rows: each(data.rows, collectionOf),
+    $counters: each(data.counters ?? {}, counterOf),
     $events: each(data.events ?? {}, (_, name) => streamOf(access, name, closing.signal)),
     $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),
     $reindex: takingAtMost(2, '$reindex', buildIndexes.bind(null, access)),

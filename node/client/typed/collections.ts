@@ -1,5 +1,6 @@
-/** Reads the rows and indexes of a collection, with the same rules as the program. */
+/** Reads the rows and indexes of a collection, and counters, with the same rules as the program. */
 import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
+import { checkedCount } from '../../definition/counters.ts';
 import { groupPrefix, isStorable, rowKey } from '../../definition/keys.ts';
 import { type ListedCollection, listRows } from '../../definition/list.ts';
 import type { Refuser } from '../../definition/refusals.ts';
@@ -18,14 +19,29 @@ const withoutRuntime: ValueFunctions = {
   copy: () => undefined,
 };
 
+function refuserOf(name: string): Refuser {
+  return (refusal, reason = '') => {
+    throw new RefusalError(`a read of ${name}`, { refusal, reason });
+  };
+}
+
+export function counterOf(access: TableAccess, name: string): object {
+  const get = async (id: string, recency?: RecencyOptions) => {
+    const key = rowKey(name, id);
+    const opened = await openRecent(access, recency);
+    const [stored] = await readRows(opened, [key].filter(isStorable));
+    const value = checkedCount(key, stored ?? 0, refuserOf(name));
+    return { value, version: opened.version, timeMs: opened.timeMs };
+  };
+  return { key: (id: string) => rowKey(name, id), get: takingAtMost(2, 'get', get) };
+}
+
 export function collectionOf(
   access: TableAccess,
   name: string,
   { schema, indexes }: CollectionDeclaration,
 ): object {
-  const refuse: Refuser = (refusal, reason = '') => {
-    throw new RefusalError(`a read of ${name}`, { refusal, reason });
-  };
+  const refuse = refuserOf(name);
   let values: StoredValues | undefined;
   const read = (key: string, stored: unknown): unknown =>
     (values ??= storedValues(schema, name, withoutRuntime)).read(stored, key, (reason) =>

@@ -26,7 +26,7 @@ export function shortcutsOf(native) {
 export function createMoreBuiltIns() {
   const common = [
     [Array, 'from isArray'],
-    [Array.prototype, 'flatMap'],
+    [Array.prototype, 'concat flatMap'],
     [Number, 'isFinite'],
     [Math, 'ceil round'],
     [Map.prototype, 'keys values'],

@@ -7,12 +7,15 @@ import { checkedText, Flaw, keyText, textOf } from '../javascript-2/values.js';
 import { cleanupOf } from './cleanup.js';
 import { databaseOf, lineOf, markerPrefix, reservedReason } from './rows.js';
 import { createMoreBuiltIns, shortcutsOf } from './shortcuts.js';
+import { updatesOf } from './updates.js';
 
 const { parse, stringify } = JSON;
 /** As in protocol/table/transact/message.ts. */
 const reasonLengthMax = 200;
 /** The first rules whose hosts check signatures. */
 const signatureRules = 7;
+/** The first rules whose hosts apply updates. */
+const updateRules = 7;
 /** Requests scan the oldest markers, so large ones would make others pay. A marker adds one level. */
 const forMarker = { bytesMax: 1024, depth: 1 };
 /** As in node/client/requests/request.ts. */
@@ -27,12 +30,13 @@ const removedCountMax = 256;
 let kit;
 let db;
 let cleanup;
+let updates;
 let decode;
 let transact;
 let input;
 const reads = [];
 const writes = new Map();
-const removals = [];
+const hiddenLines = [];
 /** An Error that was created where the message was refused or has failed. */
 let ending = null;
 let refusal = null;
@@ -75,13 +79,31 @@ function outcomeOf(handle, limits) {
     : { failed: 'a catch hid the use of something that programs lack' };
 }
 
-function successOf(replyText) {
-  // Each `+` would copy the text so far.
-  return [...removals, ...writes.values(), '<', replyText, '\n'].join('');
+/**
+ * Applies the updates of a handler that has returned, unless the host can. A bound may then refuse the message.
+ * @param isNeeded - Whether further work depends on the result.
+ */
+function settled(outcome, isNeeded) {
+  if (outcome.reply === undefined || updates.isEmpty()) return outcome;
+  // A host rejects an output with too many keys before it checks a bound, so the outcomes could differ.
+  if (!isNeeded && input.rules >= updateRules && cleanup.spareKeys(1) > 0) return outcome;
+  const refused = updates.settle();
+  return refused === null ? outcome : { refused };
 }
 
-function end(replyText) {
-  finalOutput = successOf(replyText);
+const refusalOf = (reason) => `!${stringify(reason)}\n`;
+
+/** @param fallbackOf - Returns the output that applies if the host finds a counter out of bounds. */
+function successOf(replyText, fallbackOf) {
+  // Each `+` would copy the text so far.
+  const parts = [...hiddenLines, ...writes.values(), '<', replyText, '\n'];
+  if (updates.isEmpty()) return parts.join('');
+  const { lines, reasons } = updates.forHost();
+  return lines.concat(parts, reasons.map(fallbackOf)).join('');
+}
+
+function end(replyText, fallbackOf) {
+  finalOutput = successOf(replyText, fallbackOf);
   throw 'a signed request has ended the message';
 }
 
@@ -92,19 +114,21 @@ function checkNotEnded() {
   if (kit.hidden() !== '') throw new Error(`a catch hid this: ${kit.hidden()}`);
 }
 
-/** Runs a request's handler. Unless that returns, its writes are undone. Returns the marker's text. */
-function attempt(signer, handle) {
-  checkNotEnded();
-  const before = writes.size === 0 ? [] : [...writes];
-  const { reply, refused, failed } = outcomeOf(handle, forMarker);
-  if (reply !== undefined) return `{"reply":${reply},"signer":"${signer}"}`;
-  if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
-  // The handler of a definition removes expired events, and counts them in a row that is undone here.
-  removals.length = 0;
-  writes.clear();
-  for (const [key, line] of before) writes.set(key, line);
+function unsuccessfulMarker(signer, refused, failed) {
   const cut = (reason) => reason?.slice(0, reasonLengthMax).toWellFormed();
   return stringify({ signer, refused: cut(refused), failed: cut(failed) });
+}
+
+/** Runs a request's handler. Unless that returns, only the writes `before` it remain. Returns the marker's text. */
+function attempt(signer, handle, before, isSweeping) {
+  const { reply, refused, failed } = settled(outcomeOf(handle, forMarker), isSweeping);
+  if (reply !== undefined) return `{"reply":${reply},"signer":"${signer}"}`;
+  if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
+  updates.clear();
+  hiddenLines.length = 0;
+  writes.clear();
+  for (const [key, line] of before) writes.set(key, line);
+  return unsuccessfulMarker(signer, refused, failed);
 }
 
 function removeOldMarkers() {
@@ -126,11 +150,18 @@ const requestRuntime = {
     end(stringify({ ...outcome, repeated: true }));
   },
   run: (marker, signer, handle) => {
-    const text = attempt(signer, handle);
-    writes.set(marker, lineOf(keyText(marker), text));
-    const id = marker.slice(-idDigits);
-    if (id < '02') removeOldMarkers();
-    end(text);
+    checkNotEnded();
+    const before = writes.size === 0 ? [] : [...writes];
+    const isSweeping = marker.slice(-idDigits) < '02';
+    const text = attempt(signer, handle, before, isSweeping);
+    const name = keyText(marker);
+    writes.set(marker, lineOf(name, text));
+    if (isSweeping) removeOldMarkers();
+    // A request that a bound refuses is used up like any other.
+    end(text, (reason) => {
+      const refused = unsuccessfulMarker(signer, reason);
+      return `${before.map(([, line]) => line).join('')}${lineOf(name, refused)}<${refused}\n`;
+    });
   },
 };
 
@@ -166,10 +197,11 @@ function run(text) {
   context.owners = input.owners;
   context.timeMs = input.timeMs;
   context.createdMs = input.createdMs;
-  const { reply, refused, failed } = outcomeOf(handleInput);
+  const outcome = outcomeOf(handleInput);
   if (finalOutput !== null) return finalOutput;
-  if (reply !== undefined) return successOf(reply);
-  return refused === undefined ? `?${stringify(failed)}\n` : `!${stringify(refused)}\n`;
+  const { reply, refused, failed } = settled(outcome, false);
+  if (reply !== undefined) return successOf(reply, refusalOf);
+  return refused === undefined ? `?${stringify(failed)}\n` : refusalOf(refused);
 }
 
 function where() {
@@ -216,10 +248,12 @@ export function withTransact(inner, read, native) {
   );
   db = plain;
   decode = shortcuts.decode;
-  cleanup = cleanupOf(native, { reads, writes, removals });
+  cleanup = cleanupOf(native, { reads, writes, hiddenLines });
+  updates = updatesOf({ read, timeOf: native }, cleanup, { reads, hiddenLines });
   // `RuntimeFunctions` in node/definition/runtime.ts.
   globalThis[Symbol.for('anwansi:definition')] = {
     ...cleanup,
+    ...updates.provided,
     ...rows,
     ...shortcuts,
     compare: native,

@@ -2,11 +2,10 @@
 import { assert, mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import type { StepReply } from '../../execution/step.ts';
-import { canonicalPair, canonicalValue } from '../canonical.ts';
-import { tableReasonLengthMax } from '../failure.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
 import { InvalidRow, keyText, parseJsonText, quoted, textOfBytes, utf8Length } from '../row.ts';
 import type { FailureCause } from './outcomes.ts';
+import { type CallOutput, failed, noWrites, parseOutput } from './output.ts';
 import {
   isValidSignature,
   type SignatureCheck,
@@ -14,6 +13,7 @@ import {
   signatureCheckOf,
   signatureFuel,
 } from './signatures.ts';
+import { applyUpdate, entryCountOf, type UpdatedRows } from './updates.ts';
 
 export const transactLimits = {
   /** The keys that one message reads by name or writes. */
@@ -23,6 +23,8 @@ export const transactLimits = {
   rangeBytes: 1024 * 1024,
   /** Two keys that consist entirely of escapes fit into a request. */
   requestBytes: 4_096,
+  /** The lines of an output under rules with updates. Each key can have an addition with a fallback of two lines. */
+  outputLines: 4_096,
 } as const;
 /** What a key counts beyond its row, which bounds the memory for keys without rows. */
 export const keyBytes = 64;
@@ -73,6 +75,8 @@ export type MessageTerms = {
   readonly separator: string | null;
   /** Whether the rules allow requests that check a signature. */
   readonly checksSignatures?: boolean | undefined;
+  /** Whether the rules allow updates in an output. */
+  readonly appliesUpdates?: boolean | undefined;
   /** The message's own limit, and what remains of the order's limits. */
   readonly fuel: bigint;
   readonly allowance: TransactCost;
@@ -86,8 +90,6 @@ export type MessageRun = {
   /** What exactly was invalid, if anything. It is not part of any result. */
   readonly detail?: string;
 };
-
-const noWrites: MessageRun['writes'] = new Map();
 
 export function rowCost(key: string, [value, depth]: StoredRow): TransactCost {
   const bytes = keyBytes + utf8Length(quoted(key)) + utf8Length(value);
@@ -131,10 +133,10 @@ class MessageMeter {
     this.bytes += bytes;
   }
 
-  /** @throws InvalidRow */
-  checkKeyCount(keys: readonly string[]): void {
+  /** @param unnamedCount - Further keys, whose names are not known yet. @throws InvalidRow */
+  checkKeyCount(keys: readonly string[], unnamedCount = 0): void {
     const added = keys.filter((key) => !this.#values.has(key)).length;
-    if (this.#values.size + added > transactLimits.keys)
+    if (this.#values.size + added + unnamedCount > transactLimits.keys)
       throw new LimitExceeded(invalidReasons.keys);
   }
 
@@ -202,36 +204,45 @@ export function rangeQueryOf(asked: unknown, separator: string | null): RangeQue
 
 type MessageEnd = Pick<MessageRun, 'writes' | 'detail'> & { readonly outcome: string };
 
-function failed(cause: FailureCause, reason: string): MessageEnd {
-  const text = JSON.stringify(reason.slice(0, tableReasonLengthMax).toWellFormed());
-  return { outcome: `["${cause}",${text}]`, writes: noWrites };
-}
-
 function invalid(flaw: InvalidRow, part: 'request' | 'output'): MessageEnd {
   if (flaw instanceof LimitExceeded) return failed('invalid', flaw.detail);
   return { ...failed('invalid', invalidReasons[part]), detail: flaw.detail };
 }
 
-/** The host trusts nothing in a program's output. @throws InvalidRow @see spec/protocol/transactions.md Z135 */
-function readOutput(output: Uint8Array): MessageEnd {
-  mark('Z135');
-  const lines = textOfBytes(output).split('\n', transactLimits.keys + 3);
-  if (lines.length > transactLimits.keys + 2) throw new LimitExceeded(invalidReasons.keys);
+/** Whether an output is valid depends on no row that its call has not read. @throws InvalidRow */
+function readOutput(bytes: Uint8Array, terms: MessageTerms, meter: MessageMeter): CallOutput {
+  const { appliesUpdates = false } = terms;
+  const lineCountMax = appliesUpdates ? transactLimits.outputLines : transactLimits.keys + 1;
+  const lines = textOfBytes(bytes).split('\n', lineCountMax + 2);
+  if (lines.length > lineCountMax + 1) throw new LimitExceeded(invalidReasons.keys);
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
-  const last = lines.pop() ?? '';
-  if (lines.length === 0 && (last[0] === '!' || last[0] === '?')) {
-    const reason = parseJsonText(last.slice(1));
-    if (typeof reason !== 'string') throw new InvalidRow('a reason is a string');
-    return failed(last[0] === '!' ? 'refused' : 'threw', reason);
+  const output = parseOutput(lines, appliesUpdates);
+  const keys = new Set(output.main.writes.keys());
+  let entryCount = 0;
+  for (const update of output.updates) {
+    keys.add(update.key);
+    entryCount += entryCountOf(update);
   }
-  if (last[0] !== '<' || lines.some((line) => line[0] !== '='))
-    throw new InvalidRow('an output is writes and a reply, or only a reason');
-  const writes = new Map<string, string>();
-  for (const line of lines) {
-    const { key, value } = canonicalPair(line, 1);
-    writes.set(key, value);
+  for (const { writes } of output.fallbacks) for (const key of writes.keys()) keys.add(key);
+  meter.checkKeyCount([...keys], entryCount);
+  return output;
+}
+
+/** Reads and pays for the rows of an output's updates. @see spec/protocol/transactions.md Z177 */
+function withUpdates({ main, updates, fallbacks }: CallOutput, meter: MessageMeter): MessageEnd {
+  if (updates.length === 0) return main;
+  mark('Z177');
+  const writes = new Map(main.writes);
+  const rows: UpdatedRows = {
+    get: (key) => writes.get(key) ?? meter.value(key),
+    set: (key, value) => void writes.set(key, value),
+  };
+  for (const update of updates) {
+    if (meter.isExceeded) break;
+    const fallback = applyUpdate(update, rows);
+    if (fallback !== null) return fallbacks[fallback]!;
   }
-  return { outcome: `["done",${canonicalValue(last, 1)}]`, writes };
+  return { outcome: main.outcome, writes };
 }
 
 /** Returns what `work` returns, or the reason why it has found something invalid. */
@@ -262,12 +273,8 @@ function callMessage(terms: MessageTerms, meter: MessageMeter, call: TransactCal
   }
   meter.fuel += reply.fuel + byteFuel * BigInt(reply.value.length);
   if (meter.isExceeded) return failed('out-of-fuel', '');
-  const end = unlessInvalid(() => {
-    const output = readOutput(reply.value);
-    meter.checkKeyCount([...output.writes.keys()]);
-    return output;
-  });
-  return end instanceof InvalidRow ? invalid(end, 'output') : end;
+  const output = unlessInvalid(() => readOutput(reply.value, terms, meter));
+  return output instanceof InvalidRow ? invalid(output, 'output') : withUpdates(output, meter);
 }
 
 /** @see spec/protocol/transactions.md Z132, Z136 */

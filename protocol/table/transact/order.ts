@@ -7,6 +7,7 @@
  * A call waits for each read, so the messages of an order run next to their program, in the sandbox:
  *
  * - `message.ts` runs one message and prices it, and `sequence.ts` runs those of an order in turn.
+ * - `output.ts` parses a call's output, and `updates.ts` applies its additions to counters and its appends.
  * - `rows.ts` answers their reads from the trie. It runs in the sandbox too if that can read the table's files.
  * - `scout.ts` finds the rows that later messages need, for a host that has to fetch them.
  * - `signatures.ts` has the request that checks a signature, and decides which encodings are valid.
@@ -89,6 +90,7 @@ export class GroupTransactions {
       context: JSON.stringify(context).slice(1, -1),
       separator,
       checksSignatures: rules !== null && featuresOf(rules).signatureRequests,
+      appliesUpdates: rules !== null && featuresOf(rules).commutingUpdates,
       lines,
       fuel: order.fuel,
       limit,

@@ -22,6 +22,8 @@ export type SequenceTask = {
   readonly separator: string | null;
   /** Whether the rules allow requests that check a signature. */
   readonly checksSignatures?: boolean;
+  /** Whether the rules allow updates in an output. */
+  readonly appliesUpdates?: boolean;
   /** Each is `[key,line,message]`. */
   readonly lines: readonly string[];
   /** The fuel limits of each message, and of the order. */
@@ -91,8 +93,15 @@ class Sequence {
       row: (key) => this.#waitFor(() => this.#row(key)),
       range: (query) => this.#waitFor(() => this.#range(query)),
     };
-    const { separator, checksSignatures, fuel } = this.#task;
-    const terms = { input: this.#inputAt(at), separator, checksSignatures, fuel, allowance };
+    const { separator, checksSignatures, appliesUpdates, fuel } = this.#task;
+    const terms = {
+      input: this.#inputAt(at),
+      separator,
+      checksSignatures,
+      appliesUpdates,
+      fuel,
+      allowance,
+    };
     const run = runMessage(terms, rows, this.#call(at, false));
     for (const [key, value] of run.writes) {
       this.#known.set(key, [value, this.#known.get(key)![1]]);
@@ -112,11 +121,12 @@ class Sequence {
       row: (key) => orElse(this.#row(key), missingRow),
       range: (query) => orElse(this.#range(query), missingRange),
     };
-    const { separator, checksSignatures, fuel } = this.#task;
+    const { separator, checksSignatures, appliesUpdates, fuel } = this.#task;
     const terms = {
       input: this.#inputAt(at),
       separator,
       checksSignatures,
+      appliesUpdates,
       fuel,
       allowance: this.spare,
     };

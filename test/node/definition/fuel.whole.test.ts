@@ -129,10 +129,10 @@ test('the removal of rows takes only the keys that a call has left', async () =>
   expect(call!.outcome).toEqual(['done', { reply: 1 }]);
   // The call also uses the keys of its id, its event and its stream, of which the first two are new rows.
   const spareKeys = transactLimits.keys - reads - 3;
-  // Its event removes two older ones, whose keys count once as read and once as removed.
+  // Its event removes two older ones.
   const removedEvents = 2;
   // The sweep reserves two keys for its horizon and its position, whose rows exist already.
-  const removedIds = spareKeys - 2 * removedEvents - 2;
+  const removedIds = spareKeys - removedEvents - 2;
   expect(before + 2 - table.rowCount()).toBe(removedEvents + removedIds);
 });
 

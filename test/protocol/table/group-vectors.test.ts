@@ -50,5 +50,12 @@ test('their outcomes are those of the specification', () => {
     [['["out-of-fuel","out-of-fuel"]']],
     [['["done",true]']],
     [['["done",false]']],
+    [['["done","taken"]', '["done","empty"]']],
+    [[`["invalid","${invalidOutput}"]`]],
+    [['["refused","no"]']],
+    [[`["invalid","${invalidOutput}"]`]],
+    [['["done",1]', '["done",1]', '["done",1]']],
+    [['["done",1]']],
+    [['["invalid","a message reads and writes at most 1024 keys"]']],
   ]);
 });

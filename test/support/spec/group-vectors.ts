@@ -106,6 +106,24 @@ function signatureGroups(): readonly Group[] {
   ];
 }
 
+function updateGroups(): readonly Group[] {
+  const updating = (name: string, output: string, count = 1, rules: number | null = 7): Group => {
+    const orders = [{ lines: Array<string>(count).fill(line) }];
+    const { terms, ...group } = groupOf(name, answeringProgram([], `${output}$\n`), orders);
+    return { ...group, terms: { ...terms, rules } };
+  };
+  const taking = '+["b",1,null,null,0]\n+["a",-1,0,null,1]\n<"taken"\n!"full"\n=["c",1]\n<"empty"';
+  return [
+    updating('two additions, and then the fallback of the second', taking, 2),
+    updating('the same under rules 6', taking, 1, null),
+    updating('an addition to a row that is no counter', '+["p/1",0,null,null,0]\n<1\n!"no"'),
+    updating('a fallback that no addition names', '>["s",1]\n<1\n!"no"'),
+    updating('a stream that is trimmed', '-["s",9,2]\n>["s",{"t":8}]\n>["s",{"t":8}]\n<1', 3),
+    updating('a trim that takes the last key', '-["s",9,1023]\n<1'),
+    updating('a trim with one key too many', '-["s",9,1024]\n<1'),
+  ];
+}
+
 export function groupVectors(): Readonly<Record<string, Vectors>> {
   installSignatureVerifier(portableVerifier);
   const wrapping = answeringProgram(['"a"', '"\\u0061"'], '=["a",0]\n=[ "a", [$] ]\n<1e3\n');
@@ -134,6 +152,7 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
     groupOf('a write before a refusal', answeringProgram(['"p/1"'], '=["a",2]\n!$\n')),
     { ...told, terms: { ...told.terms, rules: 7 } },
     ...signatureGroups(),
+    ...updateGroups(),
   ];
   const stored = cases.map(storedFields);
   return {
