@@ -16,6 +16,7 @@ import type { Verdict } from '../../protocol/errors.ts';
 import type { FoldFuel } from '../../protocol/execution/evaluate.ts';
 import type { TurnInput } from '../../protocol/machine/turn.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
+import type { PartResult, PartTask } from '../../protocol/table/parts/part.ts';
 import type {
   RowChannel,
   RowFetch,
@@ -363,10 +364,10 @@ export type StoredGroup = VersionFiles & {
   readonly changesFrom: (index: number) => readonly RowWrite[];
 };
 
-/** The transactions of one order. With `explains`, the outcome has a note for each message that has run. */
-export type TransactRun = {
+/** The transactions of one order or part. With `explains`, an order's outcome has a note for each message that has run. */
+export type TransactRun<Task = SequenceTask> = {
   readonly programPath: string;
-  readonly task: SequenceTask;
+  readonly task: Task;
   readonly rows: HostRows;
   readonly explains: boolean;
   /** Only for an executor that `readsTables`. It then uses no function of `rows` but `write`. */
@@ -382,10 +383,13 @@ export type MessageNote = {
   readonly fuel: bigint;
 };
 
-export type TransactOutcome =
+export type OrderOrPart = SequenceTask | PartTask;
+export type TransactResult = SequenceResult | PartResult;
+
+export type TransactOutcome<Result = SequenceResult> =
   | {
       readonly kind: 'transacted';
-      readonly result: SequenceResult;
+      readonly result: Result;
       readonly notes: readonly MessageNote[];
     }
   | Extract<CallOutcome, { readonly kind: 'local' }>;
@@ -490,6 +494,11 @@ export type Executor = {
   readonly runSharedLane?: (runs: readonly TurnRun[], signal: AbortSignal) => Promise<CallOutcome>;
   /** Calls `anw_transact` for each message of an order. */
   readonly transact?: (run: TransactRun, signal: AbortSignal) => Promise<TransactOutcome>;
+  /** Runs one part of a group, and records its calls. */
+  readonly recordPart?: (
+    run: TransactRun<PartTask>,
+    signal: AbortSignal,
+  ) => Promise<TransactOutcome<PartResult>>;
   /** Whether transactions run in sandboxes that can read the files of the node's tables. */
   readonly readsTables?: () => boolean;
   readonly close: () => Promise<void>;

@@ -15,8 +15,9 @@ import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import type { TrieQuery, TrieView } from '../../protocol/table/trie/view.ts';
 import type { CallOutcome, TransactOutcome } from '../base/interfaces.ts';
 import { fillView, type LocalTries, type WitnessSource } from './local-tries.ts';
+import { answerParts } from './parts-host.ts';
 import type { SandboxedProgram } from './program.ts';
-import { transactInSandbox } from './transact-host.ts';
+import { assertOrderOutcome, transactInSandbox } from './transact-host.ts';
 
 export type TableSandbox = Pick<SandboxedProgram, 'executor' | 'programPath' | 'signal'>;
 export type TableRead = Extract<TableRequest, { kind: 'read' }>;
@@ -139,9 +140,20 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
         (one) => reply(one, host),
         explains,
       );
+      assertOrderOutcome(outcome);
       if (outcome.kind === 'local') throw new TableHostError(outcome.reason);
       host.onTransactions?.(outcome, request);
       return outcome.result;
+    }
+    case 'parts': {
+      // A reused record explains nothing.
+      if (sandbox === null || host.onTransactions !== undefined) return undefined;
+      return answerParts(request, {
+        width: sandbox.executor.width?.() ?? 1,
+        readsRows: false,
+        answer: (one) => reply(one, host),
+        transact: (run, answer) => transactInSandbox(run, sandbox, answer),
+      });
     }
     case 'pause':
       sandbox?.signal.throwIfAborted();

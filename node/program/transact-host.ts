@@ -1,29 +1,61 @@
-/** What every host of tables does for an order of transactions. */
+/** What every host of tables does for an order or a part of transactions. */
 
-import type { TableReply, TableRequest, TransactRequest } from '../../protocol/table/host.ts';
+import { assert } from '../../protocol/assert.ts';
+import type {
+  PartRun,
+  TableReply,
+  TableRequest,
+  TransactRequest,
+} from '../../protocol/table/host.ts';
 import { LostSubtree } from '../../protocol/table/trie/view.ts';
 import { runInSlices } from '../base/async.ts';
-import type { Executor, HostRows, TransactOutcome } from '../base/interfaces.ts';
+import type {
+  Executor,
+  HostRows,
+  OrderOrPart,
+  TransactOutcome,
+  TransactResult,
+  TransactRun,
+} from '../base/interfaces.ts';
 import type { SandboxedProgram } from './program.ts';
+
+type TransactExecutor = Pick<Executor, 'transact' | 'recordPart'>;
+
+export async function runOrderOrPart(
+  executor: TransactExecutor,
+  run: TransactRun<OrderOrPart>,
+  signal: AbortSignal,
+): Promise<TransactOutcome<TransactResult>> {
+  const { task } = run;
+  const running =
+    task.kind === 'part'
+      ? executor.recordPart?.({ ...run, task }, signal)
+      : executor.transact?.({ ...run, task }, signal);
+  return (
+    running ?? {
+      kind: 'local',
+      class: 'unavailable',
+      reason: 'this sandbox cannot run transactions',
+    }
+  );
+}
 
 /**
  * @param answer - The host's usual reply to a request. It fetches the rows that are missing.
  * @throws what `answer` throws
  */
 export async function transactInSandbox(
-  { task, rows }: TransactRequest,
+  { task, rows }: TransactRequest | PartRun,
   {
     executor,
     programPath,
     signal,
   }: Pick<SandboxedProgram, 'programPath' | 'signal'> & {
-    readonly executor: Pick<Executor, 'transact'>;
+    readonly executor: TransactExecutor;
   },
   answer: (request: TableRequest) => Promise<TableReply>,
   explains = false,
-): Promise<TransactOutcome> {
-  if (executor.transact === undefined)
-    return { kind: 'local', class: 'unavailable', reason: 'this sandbox cannot run transactions' };
+): Promise<TransactOutcome<TransactResult>> {
   const failures: unknown[] = [];
   const hostRows: HostRows = {
     rows: (keys) => rows.rows(keys),
@@ -47,7 +79,14 @@ export async function transactInSandbox(
     },
   };
   const run = { programPath, task, rows: hostRows, explains };
-  const outcome = await executor.transact(run, signal);
+  const outcome = await runOrderOrPart(executor, run, signal);
   if (failures.length > 0) throw failures[0];
   return outcome;
+}
+
+/** Narrows the outcome of a task that is an order. */
+export function assertOrderOutcome(
+  outcome: TransactOutcome<TransactResult>,
+): asserts outcome is TransactOutcome {
+  assert(outcome.kind === 'local' || outcome.result.end !== 'recorded', 'only a part has records');
 }

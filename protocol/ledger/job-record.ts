@@ -169,6 +169,14 @@ export function certifiedTermsOf({
 }
 
 /**
+ * Whether this is a group with lanes of parts. Its lane 0 decides the job, and the others only help with parts. No other
+ * job with certificate lanes has a value for the ledger and several subtasks.
+ */
+export function hasPartLanes(record: JobRecord): boolean {
+  return record.tier === 'ledger' && record.subtasks > 1 && laneKindOf(record) === 'certified';
+}
+
+/**
  * A job keeps the rules under which it was ordered. Records name them only from rules 4; before that,
  * a `tier` marks rules 2 and 3, which treat jobs alike.
  */

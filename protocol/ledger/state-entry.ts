@@ -187,6 +187,7 @@ const kinds = {
   'order-page': [digest, number],
   'order-room': [digest],
   'table-group': [digest],
+  'table-profile': [digest],
   outcomes: [digest, publicKey],
   outcome: [digest, publicKey, number],
   'outcome-sweep': [],

@@ -4,7 +4,7 @@ import { mark, present } from '../assert.ts';
 import { builtInAddress } from '../crypto/built-in-addresses.ts';
 import { pricingOf } from './contract-calls.ts';
 import { seatsOf } from './epochs/epoch-change.ts';
-import { laneKindOf, rulesOfLane } from './job-record.ts';
+import { hasPartLanes, laneKindOf, rulesOfLane } from './job-record.ts';
 import { type EndedJob, endedLanes } from './jobs/end.ts';
 import { paidSlots } from './jobs/jobs.ts';
 import type { TaskLedger } from './tasks/store.ts';
@@ -25,10 +25,18 @@ export function votersOf(
   return { voterCount: voters.length, paid: voters.length > 0 ? voters : lane.slots };
 }
 
-/** The keys of the seats that a settled turn pays. */
+/** The accounts among which a settled task divides its payment. */
 export function earnersOf(ledger: TaskLedger, ended: EndedJob): readonly Uint8Array[] {
   const seats = seatsOf(ledger.cursor, ended.record.plan!, ledger.rules);
-  return votersOf(ledger, ended).paid.map(({ seat }) => seats[seat]!.publicKey);
+  const keyOf = ({ seat }: { readonly seat: number }): Uint8Array => seats[seat]!.publicKey;
+  if (!hasPartLanes(ended.record)) return votersOf(ledger, ended).paid.map(keyOf);
+  // Every lane has the same number of shares, so that leaving out its certificate gains nothing.
+  mark('PT12');
+  const { perLane } = ended.record.plan!;
+  return present(ended.certified, 'the lanes of a group').flatMap(({ slots }) => {
+    const paid = slots.filter(({ isPaid }) => isPaid).map(keyOf);
+    return Array.from({ length: perLane }, (_, at) => paid[at] ?? builtInAddress('null'));
+  });
 }
 
 /** @see spec/protocol/machine.md U22 */

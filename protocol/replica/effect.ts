@@ -37,6 +37,8 @@ export type Duty = {
    * network's price.
    */
   readonly task?: { readonly map: StateMap; readonly price: bigint };
+  /** For lane 0 of a group: the lanes of parts that are likely to get a certificate. */
+  readonly awaitedLanes?: readonly number[];
 };
 
 /**
@@ -94,6 +96,13 @@ export type Effect =
   | {
       readonly kind: 'certified';
       readonly table: Uint8Array;
+      readonly keys: readonly Hex[];
+      readonly value: Uint8Array | null;
+    }
+  /** A lane of parts has a valid certificate. `key` is that of its duties, and `value` is null for an abstention. */
+  | {
+      readonly kind: 'parts-certified';
+      readonly key: string;
       readonly keys: readonly Hex[];
       readonly value: Uint8Array | null;
     }

@@ -2,7 +2,9 @@
 import { CodecError } from '../codec/error.ts';
 import type { StepReply } from '../execution/step.ts';
 import type { Paced } from '../pace.ts';
+import type { GroupProfile } from './encoding/profile.ts';
 import { type TableFailure, TableFault, tableFailure } from './failure.ts';
+import type { PartTask } from './parts/part.ts';
 import { InvalidRow } from './row.ts';
 import type { StoredRange } from './transact/message.ts';
 import type {
@@ -52,6 +54,28 @@ export type TransactRequest = {
   readonly rows: TransactRows;
 };
 
+/** The host runs `runPart` next to the program, and connects it to `rows`. */
+export type PartRun = { readonly task: PartTask; readonly rows: TransactRows };
+/** The host answers the requests of `open` as usual. */
+export type GroupPart = { readonly calls: number; readonly open: () => TableWork<PartRun> };
+
+/** Unless the parts are required, the host may run any of them or none, and need not reply. */
+export type PartsRequest = {
+  readonly kind: 'parts';
+  readonly table: Uint8Array;
+  /** The version on which the parts run. */
+  readonly view: TrieView;
+  readonly isRequired: boolean;
+  readonly parts: readonly GroupPart[];
+};
+
+export type PartsReply = {
+  /** For each part, one line for each of its calls, or null. */
+  readonly records: readonly (readonly string[] | null)[];
+  /** Called when the group's orders have run. */
+  readonly noteProfile?: (profile: GroupProfile) => void;
+};
+
 export type WrittenRow = { readonly key: string; readonly value: string };
 
 /** `load` fetches what earlier questions have lacked. The host answers its requests as usual. */
@@ -97,6 +121,7 @@ export type TableRequest =
   /** A call of `anw_render` with this input as its value, and without parameters. */
   | { readonly kind: 'call'; readonly input: Uint8Array; readonly fuel: bigint }
   | TransactRequest
+  | PartsRequest
   /** Lets the host do something else after a few milliseconds of work. No reply is needed. */
   | { readonly kind: 'pause' };
 
@@ -106,6 +131,7 @@ export type TableReply =
   | TrieView
   | UpdatedBuckets
   | SequenceResult
+  | PartsReply
   | undefined;
 export type TableWork<T> = Generator<TableRequest, T, TableReply>;
 

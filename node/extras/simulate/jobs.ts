@@ -94,6 +94,7 @@ export class SimulatedJobs {
         case 'update':
         case 'made':
         case 'transact':
+        case 'parts':
           throw new AssertionError('no simulation creates or loads a table of format 2');
         case 'pause':
           return undefined;

@@ -1,5 +1,5 @@
 /** Runs an order of transactions in a sandbox process, which loads this file for its first such order. */
-import { createPublicKey, verify } from 'node:crypto';
+import { createPublicKey, hash, verify } from 'node:crypto';
 import type { RowChannel, RowFetch, RowWrite } from '../../../protocol/table/transact/sequence.ts';
 import { askParent } from './channel.ts';
 import { HostFailure } from './instance.ts';
@@ -12,6 +12,8 @@ import type { TaskResult, TransactTask } from './task.ts';
 import { runTransactTask } from './transactions.ts';
 
 installSignatureVerifier(nativeVerifier({ createPublicKey, verify }));
+
+const digestOf = (answer: Uint8Array): string => hash('sha256', answer);
 
 /** Blocks until the parent has fetched what it lacked. */
 function awaitRows({ isNeeded }: RowFetch): void {
@@ -53,11 +55,14 @@ export function runInChild(
   { programAt, step }: TaskHost,
   stored: FileRows | undefined,
 ): TaskResult {
-  const run = runTransactTask(task, programAt(task.programPath), stored ?? parentRows, step);
+  const run = runTransactTask(task, programAt(task.programPath), stored ?? parentRows, {
+    step,
+    digestOf,
+  });
   let next = run.next();
   for (; !next.done; next = run.next()) awaitRows(next.value);
   const ended = next.value;
-  if (ended.kind !== 'transacted') return ended;
+  if (ended.kind !== 'transacted' || ended.result.end === 'recorded') return ended;
   const result = stored?.complete(ended.result) ?? ended.result;
   if (result.end !== 'done') return ended;
   const changes = sendExcess(result.changes, resultWriteCountMax, step);

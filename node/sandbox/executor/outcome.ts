@@ -13,9 +13,10 @@ import type {
   SubtaskOutcome,
   SubtaskRun,
   TransactOutcome,
+  TransactResult,
 } from '../../base/interfaces.ts';
 import { plainText } from '../../base/text.ts';
-import { checkSequenceResult } from './row-channel.ts';
+import { checkPartResult, checkSequenceResult } from './row-channel.ts';
 import {
   type CallTask,
   callLimits,
@@ -59,6 +60,7 @@ export function executorCalls(
     | 'runTurn'
     | 'runSharedLane'
     | 'transact'
+    | 'recordPart'
     | 'readsTables'
     | 'close'
   >
@@ -115,6 +117,10 @@ function isAnswer(task: Task, result: TaskResult): boolean {
       );
     case 'transact':
       if (result.kind !== 'transacted') return false;
+      if (task.task.kind === 'part') {
+        checkPartResult(task.task, result.result);
+        return isListOf(result.notes, 0, isNote);
+      }
       checkSequenceResult(task.task, result.result, task.stored !== undefined);
       return isListOf(result.notes, task.explains ? task.task.lines.length : 0, isNote);
     case 'subtasks':
@@ -252,7 +258,10 @@ export function callOutcome(result: TaskResult): CallOutcome {
   }
 }
 
-export function transactOutcome(result: TaskResult): TransactOutcome {
+/** @typeParam Result - What the task gives, which `isAnswer` has checked for a child. */
+export function transactOutcome<Result extends TransactResult>(
+  result: TaskResult,
+): TransactOutcome<Result> {
   if (result.kind === 'local') return sanitizedLocal(result);
   if (result.kind !== 'transacted') return wrongReply;
   const notes = result.notes.map(({ source, log, fuel }) => ({
@@ -260,7 +269,7 @@ export function transactOutcome(result: TaskResult): TransactOutcome {
     log: log.map((line) => sanitizedLine(line, logBytesMax)),
     fuel,
   }));
-  return { ...result, notes };
+  return { kind: 'transacted', result: result.result as Result, notes };
 }
 
 function sanitizedLocal<T extends Extract<TaskResult, { readonly kind: 'local' }>>(result: T): T {

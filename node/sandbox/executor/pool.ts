@@ -26,7 +26,14 @@ import { recent } from '../../../protocol/lru.ts';
 import { laneFuelUsedMax } from '../../../protocol/machine/shared-lane.ts';
 import { batchFuelMax, largeProgramBytesMax } from '../../../protocol/params.ts';
 import { rotation } from '../../base/fair-queue.ts';
-import type { Executor, TurnRun } from '../../base/interfaces.ts';
+import type {
+  Executor,
+  OrderOrPart,
+  TransactOutcome,
+  TransactResult,
+  TransactRun,
+  TurnRun,
+} from '../../base/interfaces.ts';
 import { childEntry } from './child-bundle.ts';
 import {
   callOutcome,
@@ -38,7 +45,14 @@ import {
 import { type SandboxProcess, startError, startProcess } from './process.ts';
 import { type ChildCommand, childCommand, type Hardening, probeHardening } from './sandbox.ts';
 import { testEngine } from './self-test.ts';
-import { type CallTask, callLimits, type Task, type TaskResult, type TaskTimeout } from './task.ts';
+import {
+  type CallTask,
+  callFuelOf,
+  callLimits,
+  type Task,
+  type TaskResult,
+  type TaskTimeout,
+} from './task.ts';
 
 /** Maximum queued tasks in total, and per turn so that no single turn can fill the queue. */
 const queueCountMax = 65_536;
@@ -201,15 +215,19 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     const timeout: TaskTimeout = { wallMs: guard(batchFuelMax), each: 'step' };
     return callOutcome(await submit(task, timeout, signal, runs[0]!.turn ?? turns[0]!.programPath));
   };
-  const transact: ChildPool['transact'] = async (run, signal) => {
+  const transact = async <Result extends TransactResult>(
+    run: TransactRun<OrderOrPart>,
+    signal: AbortSignal,
+  ): Promise<TransactOutcome<Result>> => {
     const programPath = absolute(run.programPath);
-    const timeout: TaskTimeout = { wallMs: guard(run.task.fuel) + rowWaitMs, each: 'step' };
+    const timeout: TaskTimeout = { wallMs: guard(callFuelOf(run.task)) + rowWaitMs, each: 'step' };
     const task: Task = { ...run, kind: 'transact', programPath };
     return transactOutcome(await pools.at(-1)!.submit(task, timeout, signal, programPath));
   };
   return {
     width: () => places,
     transact,
+    recordPart: transact,
     readsTables: () => options.tableReadable !== undefined,
     runTurn: (run, signal) => runTurns([run], false, signal),
     runSharedLane: (runs, signal) => runTurns(runs, true, signal),

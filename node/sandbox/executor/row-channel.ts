@@ -1,5 +1,6 @@
 /** Answers a sandbox process's questions about a table's rows, and checks what it sends. Web pages import this too. */
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { callCountOf, type PartTask } from '../../../protocol/table/parts/part.ts';
 import { keyText, rowValueBytesMax, utf8Length } from '../../../protocol/table/row.ts';
 import {
   keyBytes,
@@ -9,16 +10,19 @@ import {
 } from '../../../protocol/table/transact/message.ts';
 import type {
   RowWrite,
-  SequenceResult,
   SequenceTask,
+  SequenceTerms,
 } from '../../../protocol/table/transact/sequence.ts';
-import type { HostRows, StoredGroup } from '../../base/interfaces.ts';
+import type { HostRows, StoredGroup, TransactResult } from '../../base/interfaces.ts';
 import type { Answerer } from './channel.ts';
 
 /** Parsed JSON can take 60 times its length in memory, so a question carries only this many writes. */
 export const sentWriteCountMax = 16;
 /** Enough for those writes and the values before them, even if they consist of escapes. */
 const questionLengthMax = 2 * 1024 * 1024;
+
+/** The keys of an order as reads and as writes, and its ranges even if they consist of escapes. */
+const footprintsBytesMax = 3 * largeOrderLimits.rowBytes;
 
 function check(isSound: boolean): asserts isSound {
   if (!isSound) throw new Error('the sandbox process has sent something invalid');
@@ -78,7 +82,7 @@ export function changeAnswerer(
 }
 
 /** The parent keeps all rows that the child reads and writes, so it counts their bytes too. */
-export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows): Answerer {
+export function rowAnswerer({ separator, spare }: SequenceTerms, rows: HostRows): Answerer {
   // A written key counts twice here. The rest covers the answers with which an honest child exceeds its
   // allowances.
   let bytesLeft = 3 * largeOrderLimits.rowBytes + Math.max(spare.bytes, 0);
@@ -106,23 +110,38 @@ export function rowAnswerer({ separator, spare }: SequenceTask, rows: HostRows):
   };
 }
 
+/** Returns normally if there are this many lines, with at most these bytes and their line feeds. */
+function checkLines(lines: readonly string[] | undefined, count: number, bytesMax: number): void {
+  check(Array.isArray(lines) && lines.length === count);
+  let bytesLeft = bytesMax;
+  for (const line of lines) bytesLeft -= checkLine(line, bytesLeft - 1) + 1;
+}
+
+/** @throws unless the records fit into the part's limit */
+export function checkPartResult(task: PartTask, result: TransactResult): void {
+  if (result.end === 'no-entry') return;
+  check(result.end === 'recorded');
+  const count = callCountOf(task);
+  checkLines(result.records, count, task.bytes + count);
+}
+
 /** A compromised child can lie about a result, but must not make the host store or encode something invalid. @throws */
 export function checkSequenceResult(
   task: SequenceTask,
-  result: SequenceResult,
+  result: TransactResult,
   hasRead: boolean,
 ): void {
   if (result.end === 'no-entry') return;
+  check(result.end === 'done' || result.end === 'exceeded');
   const { spare } = result;
   check(typeof spare.fuel === 'bigint' && spare.fuel <= task.spare.fuel);
   check(Number.isInteger(spare.bytes) && spare.bytes <= task.spare.bytes);
   if (result.end === 'exceeded') return;
   const { outcomes, changes, used } = result;
   const { outcomeBytes, rowBytes } = largeOrderLimits;
-  check(result.end === 'done' && Array.isArray(outcomes) && outcomes.length === task.lines.length);
   check(typeof used.fuel === 'bigint' && used.fuel >= 0n && used.fuel <= task.limit);
   check(Number.isInteger(used.bytes) && used.bytes >= 0 && used.bytes <= rowBytes);
-  let bytesLeft: number = outcomeBytes;
-  for (const outcome of outcomes) bytesLeft -= checkLine(outcome, bytesLeft - 1) + 1;
+  checkLines(outcomes, task.lines.length, outcomeBytes);
+  checkLines(result.footprints ?? [], task.isProfiled ? task.lines.length : 0, footprintsBytesMax);
   checkWrites(changes, used.bytes, hasRead);
 }

@@ -9,9 +9,11 @@ import type {
   HostRows,
   ItemSource,
   LocalFailureClass,
+  OrderOrPart,
   StoredGroup,
   SubtaskOutcome,
   TransactOutcome,
+  TransactResult,
   TransactRun,
 } from '../../base/interfaces.ts';
 import type { EngineReport, EngineVectors } from './engine-vectors.ts';
@@ -54,14 +56,20 @@ export type MachineTask = {
   readonly entry: ((turn: number, key: string) => OwnedEntry | null) | null;
 };
 
-/** The transactions of one order. */
-export type TransactTask = Omit<TransactRun, 'rows' | 'stored'> & {
+/** The transactions of one order, or of one part. */
+export type TransactTask = Omit<TransactRun<OrderOrPart>, 'rows' | 'stored'> & {
   readonly kind: 'transact';
   /** Null in the child, which asks its parent instead (`row-channel.ts`). */
   readonly rows: HostRows | null;
   /** The child does not get `changesFrom` either. */
   readonly stored?: Omit<StoredGroup, 'changesFrom'> & Partial<StoredGroup>;
 };
+
+/** The largest fuel limit of a call. */
+export function callFuelOf(task: OrderOrPart): bigint {
+  if (task.kind !== 'part') return task.fuel;
+  return task.orders.reduce((most, { fuel }) => (fuel > most ? fuel : most), 0n);
+}
 
 /** A task that produces one value. */
 export type CallTask = FoldTask | SingleTask;
@@ -122,7 +130,7 @@ export type TaskResult =
   | { readonly kind: 'subtasks'; readonly results: readonly SubtaskResult[] }
   | ValueResult
   | FailedResult
-  | Extract<TransactOutcome, { readonly kind: 'transacted' }>
+  | Extract<TransactOutcome<TransactResult>, { readonly kind: 'transacted' }>
   | { readonly kind: 'examined'; readonly report: EngineReport }
   | { readonly kind: 'local'; readonly class: LocalFailureClass; readonly reason: string };
 

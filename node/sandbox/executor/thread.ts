@@ -1,8 +1,9 @@
 /** An executor that runs programs in the calling thread, for web pages and short scripts. */
 import { assert } from '../../../protocol/assert.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { wholeOf } from '../../base/async.ts';
-import type { Executor, Files, TransactRun } from '../../base/interfaces.ts';
+import type { Executor, Files, OrderOrPart, TransactRun } from '../../base/interfaces.ts';
 import { HostFailure } from './instance.ts';
 import { nativeVerifier } from './native-verifier.ts';
 import {
@@ -76,13 +77,16 @@ export function threadExecutor(): FiledExecutor {
   const noItems = { count: 0, at: () => 0n };
   const call = async (task: CallTask, signal: AbortSignal) =>
     callOutcome(await attempt(signal, () => runTask(task, noItems, host)));
-  const transact = async (run: TransactRun): Promise<TaskResult> => {
+  const transact = async (run: TransactRun<OrderOrPart>): Promise<TaskResult> => {
     const { programPath, rows } = run;
     if (run.task.checksSignatures && !hasVerifier) {
       await installVerifier();
       hasVerifier = true;
     }
-    const work = runTransactTask(run, host.programAt(programPath), rows, host.step);
+    const work = runTransactTask(run, host.programAt(programPath), rows, {
+      step: host.step,
+      digestOf: (answer) => hex(sha256(answer)),
+    });
     for (let next = work.next(); ; next = work.next()) {
       if (next.done) return next.value;
       if (!(await rows.load(next.value)))
@@ -92,6 +96,7 @@ export function threadExecutor(): FiledExecutor {
   return {
     ...executorCalls(call, (path) => path),
     transact: async (run, signal) => transactOutcome(await attempt(signal, () => transact(run))),
+    recordPart: async (run, signal) => transactOutcome(await attempt(signal, () => transact(run))),
     runSubtask: async (run, signal) => {
       const task = subtaskTask([run]);
       const at = (place: number): TaskItem => {

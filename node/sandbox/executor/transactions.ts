@@ -1,5 +1,7 @@
-/** Runs the transactions of one order, in a child process or in the calling thread. */
+/** Runs the transactions of one order or part, in a child process or in the calling thread. */
 
+import { runPart } from '../../../protocol/table/parts/part.ts';
+import { type AnswerDigest, noRecord, reusing } from '../../../protocol/table/parts/record.ts';
 import {
   type RowChannel,
   type RowFetch,
@@ -10,12 +12,15 @@ import type { MessageNote } from '../../base/interfaces.ts';
 import { type OpenedProgram, type ProgramNote, transact } from './program.ts';
 import type { TaskResult, TransactTask } from './task.ts';
 
-/** Yields when the host has to fetch rows. @param step - Called after each call, as a heartbeat. */
+/** `step` is called after each call, as a heartbeat. */
+export type TransactHost = { readonly step: () => void; readonly digestOf: AnswerDigest };
+
+/** Yields when the host has to fetch rows. */
 export function* runTransactTask(
   { task, explains }: Pick<TransactTask, 'task' | 'explains'>,
   program: OpenedProgram,
   channel: RowChannel,
-  step: () => void,
+  { step, digestOf }: TransactHost,
 ): Generator<RowFetch, TaskResult, void> {
   if (program.exports.transact !== true)
     return { kind: 'transacted', result: { end: 'no-entry' }, notes: [] };
@@ -35,7 +40,11 @@ export function* runTransactTask(
     }
     return called.ok ? { ...called, kind: 'ok' } : { kind: 'failed', class: called.class };
   };
-  const result = yield* runSequence(task, channel, call, (at, detail) => {
+  if (task.kind === 'part')
+    return { kind: 'transacted', result: yield* runPart(task, channel, call, digestOf), notes };
+  const merging: SequenceCall = (at, isScouting) =>
+    reusing(task.records?.[at] ?? noRecord, isScouting ? null : digestOf, call(at, isScouting));
+  const result = yield* runSequence(task, channel, merging, (at, detail) => {
     const note = notes[at];
     if (note) notes[at] = { ...note, source: note.source ? `${detail}; ${note.source}` : detail };
   });

@@ -576,6 +576,9 @@ function perform(
     case 'certified':
       tables.noteCertified(effect);
       return;
+    case 'parts-certified':
+      tables.lane.certificates.note(effect);
+      return;
     case 'forget':
       duties.forget(effect.key);
       return;

@@ -18,18 +18,26 @@ import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
-import type { TableReply, TableRequest, TrieRequest } from '../../../protocol/table/host.ts';
+import type {
+  PartRun,
+  TableReply,
+  TableRequest,
+  TransactRequest,
+  TrieRequest,
+} from '../../../protocol/table/host.ts';
 import { LostSubtree } from '../../../protocol/table/trie/view.ts';
 import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../base/async.ts';
 import { tuneHeapForStreaming } from '../../base/heap.ts';
 import type { Executor } from '../../base/interfaces.ts';
 import { nameBlobPaced } from '../../base/name-blob.ts';
-import { transactInSandbox } from '../../program/transact-host.ts';
+import type { HostAnswer } from '../../program/parts-host.ts';
+import { assertOrderOutcome, transactInSandbox } from '../../program/transact-host.ts';
 import { bringProgram } from '../runtime/lanes/program.ts';
 import { Abstention, laneFetchCountMax } from '../runtime/lanes/supply.ts';
 import { taskOutcome } from '../runtime/machines/turns.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import type { Keepings } from './keeping.ts';
+import { answerSeatParts, type PartCertificates, type PartCounts } from './lane-parts.ts';
 import { type LeaseReason, type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
 import { storedTransactions } from './stored-transactions.ts';
 import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
@@ -52,6 +60,8 @@ export type TableLaneParts = {
   /** Called when a lane has ended. Its transition may have ended earlier. */
   readonly wrote: (table: Uint8Array) => void;
   readonly running: Set<RunningTableLane>;
+  readonly certificates: PartCertificates;
+  readonly partCounts: PartCounts;
 };
 
 /** How many parts of a round a seat has run, and how many it was drawn for. */
@@ -79,6 +89,11 @@ export function ownPartsOf(running: TableLaneParts['running'], job: Uint8Array):
     total += lane.progress.total;
   }
   return total === 0 ? null : { done, total };
+}
+
+/** Whether a lane computes a group's new rows, and not only records of its parts. */
+function makesVersion({ lane }: Duty, { kind }: TableLaneTask): boolean {
+  return kind === 'group' && lane === 0;
 }
 
 /** The task of a duty if it is a table task; otherwise null. */
@@ -114,7 +129,7 @@ export async function runTableTask(
       : await compute(duty, task, host.answer, progress, signal);
     if (task.kind === 'step') await host.answer({ kind: 'write', of: 'other', blobs: [value] });
     await host.written();
-    if (task.kind === 'group') {
+    if (makesVersion(duty, task)) {
       mark('B36');
       await parts.shelf.hold(task.table, []);
     }
@@ -239,11 +254,18 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
     fetchTimeoutMs: Math.min(duty.fetchTimeoutMs, timeoutMsMax),
     waitsForPeers: true,
   };
-  const keeping = parts.keepings[formatOf(state.head(table).existing())];
+  const head = state.head(table).existing();
+  const keeping = parts.keepings[formatOf(head)];
   const reader = keeping.laneReader(task, duty, limits);
   const read = blobReader(parts.supply, reader.read, task, limits);
-  const writer = blobWriter(parts, table, { runMs, isVote: task.kind === 'group' }, signal);
-  const transactStored = storedTransactions(executor, signal);
+  const writer = blobWriter(parts, table, { runMs, isVote: makesVersion(duty, task) }, signal);
+  const stored = storedTransactions(executor, signal);
+  const transact = async (run: TransactRequest | PartRun, fetch: HostAnswer) => {
+    const sandbox = { executor, programPath: parts.programPath!, signal };
+    return (
+      (await stored.transact(run, sandbox.programPath)) ?? transactInSandbox(run, sandbox, fetch)
+    );
+  };
   let hasPages = false;
   const openTrie = async ({ root, queries, hints = [], view: known }: TrieRequest) => {
     const open = (asked: typeof queries) =>
@@ -285,13 +307,24 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
         return outcome;
       }
       case 'transact': {
-        const sandbox = { executor, programPath: parts.programPath!, signal };
-        const outcome =
-          (await transactStored(request, sandbox.programPath)) ??
-          (await transactInSandbox(request, sandbox, answer));
+        const outcome = await transact(request, answer);
+        assertOrderOutcome(outcome);
         if (outcome.kind === 'local') throw new Abstention(outcome.class);
         return outcome.result;
       }
+      case 'parts':
+        return answerSeatParts(request, {
+          width: executor.width?.() ?? 1,
+          readsRows: stored.readsRows(request.view),
+          answer,
+          transact,
+          duty,
+          held: { table, adversary: head.adversary },
+          supply: parts.supply,
+          certificates: parts.certificates,
+          counts: parts.partCounts,
+          signal,
+        });
       case 'trie':
         return openTrie(request);
       case 'update':

@@ -1,8 +1,16 @@
 /** Runs a group's transactions in a sandbox that reads the rows from this node's files. */
 import { assert, mark } from '../../../protocol/assert.ts';
-import type { TransactRequest, WrittenRow } from '../../../protocol/table/host.ts';
+import type { PartRun, TransactRequest, WrittenRow } from '../../../protocol/table/host.ts';
 import type { RowWrite } from '../../../protocol/table/transact/sequence.ts';
-import type { Executor, HostRows, TransactOutcome, VersionFiles } from '../../base/interfaces.ts';
+import type { TrieView } from '../../../protocol/table/trie/view.ts';
+import type {
+  Executor,
+  HostRows,
+  TransactOutcome,
+  TransactResult,
+  VersionFiles,
+} from '../../base/interfaces.ts';
+import { runOrderOrPart } from '../../program/transact-host.ts';
 import { kernelPath } from '../../sandbox/trie/kernel.ts';
 import { filesOfView } from './trie/store/versions.ts';
 
@@ -34,24 +42,27 @@ const noReads: Omit<HostRows, 'write'> = {
 };
 
 /**
- * Returns a function for the orders of one group. It resolves to null, without any effect, if this node must
- * answer the order's reads: because it lacks rows, or because the sandbox has failed to read them.
+ * For the orders and parts of one group. `transact` resolves to null, without any effect, if this node must
+ * answer the reads: because it lacks rows, or because the sandbox has failed to read them.
  * @see spec/protocol/storage.md B46
  */
 export function storedTransactions(executor: Executor, signal: AbortSignal) {
   const groupId = ++lastGroupId;
   let files: VersionFiles | null | undefined;
-  return async (
-    { task, rows }: TransactRequest,
+  const filesOf = (view: TrieView): VersionFiles | null => {
+    if (files === undefined) files = executor.readsTables?.() ? filesOfView(view) : null;
+    return files;
+  };
+  const transact = async (
+    { task, rows }: TransactRequest | PartRun,
     programPath: string,
-  ): Promise<TransactOutcome | null> => {
+  ): Promise<TransactOutcome<TransactResult> | null> => {
     const { view, changed } = rows.group;
-    if (executor.transact === undefined || !executor.readsTables?.()) return null;
-    if (files === undefined) files = filesOfView(view);
-    if (files === null) return null;
+    const found = filesOf(view);
+    if (found === null) return null;
     mark('B46');
     const stored = {
-      ...files,
+      ...found,
       kernelPath,
       groupId,
       changeCount: changed.length,
@@ -63,7 +74,7 @@ export function storedTransactions(executor: Executor, signal: AbortSignal) {
       write: (changes: readonly RowWrite[]) => void sent.push(changes),
     };
     const run = { programPath, task, rows: hostRows, explains: false, stored };
-    const outcome = await executor.transact(run, signal);
+    const outcome = await runOrderOrPart(executor, run, signal);
     if (outcome.kind === 'local' && outcome.class === 'killed' && !signal.aborted) {
       files = null;
       return null;
@@ -71,4 +82,5 @@ export function storedTransactions(executor: Executor, signal: AbortSignal) {
     for (const changes of sent) rows.write(changes);
     return outcome;
   };
+  return { transact, readsRows: (view: TrieView): boolean => filesOf(view) !== null };
 }

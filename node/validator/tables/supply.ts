@@ -42,7 +42,11 @@ export type FetchTimeouts = Pick<PageFetch, 'signal' | 'fetchTimeoutMs' | 'waits
 /** A null prefix means a small blob from a round, which has no holders. */
 export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
 /** A table, and the setting that determines its number of holders. */
-export type HeldTable = Pick<TableHead, 'adversary'> & { readonly table: Uint8Array };
+export type HeldTable = Pick<TableHead, 'adversary'> & {
+  readonly table: Uint8Array;
+  /** The keys of the seats to ask first for a blob that has no holders, if they are known. */
+  readonly seats?: readonly Hex[];
+};
 
 export type TableSupply = {
   /** Fetches pages from peers and passes them to `take` as they arrive. */
@@ -89,6 +93,7 @@ export function tableSupply(
     for (const [bucket, group] of groups) {
       const keys = new Set(
         holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)) ??
+          of.seats ??
           parts.lastSeatsOf?.(of.table),
       );
       for (let at = 0; at < group.length; at += askedPageCountMax.pages) {

@@ -47,6 +47,7 @@ import {
 } from './journal/writer.ts';
 import type { FinalView, Keepings } from './keeping.ts';
 import { ownPartsOf, type TableLaneParts } from './lane.ts';
+import { PartCertificates } from './lane-parts.ts';
 import { pageKeeping } from './legacy/keeping.ts';
 import { pageSupply } from './legacy/page-supply.ts';
 import { type PageMaintenance, startMaintenance } from './maintenance.ts';
@@ -324,7 +325,16 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   return {
     ...chainFollower(parts, tables, late, face.read),
     face,
-    lane: { shelf, supply, keepings, tries, wrote: late.holder.look, running },
+    lane: {
+      shelf,
+      supply,
+      keepings,
+      tries,
+      wrote: late.holder.look,
+      running,
+      certificates: new PartCertificates(),
+      partCounts: { run: 0, certified: 0, late: 0 },
+    },
     noteKey: tables.index.noteKey,
     noteCertified: (certified) => {
       tables.drawn.note(certified.table, certified.keys);

@@ -70,6 +70,8 @@ export type CertifiedDraw = Pick<CertifiedLane, 'base' | 'drawId'>;
 
 /** The constants of a certificate lane. */
 export type CertifiedRules = LaneRules & {
+  /** Whether the lane only runs parts of a group, which can end without it. */
+  readonly isOptional: boolean;
   /** All seats, in the lane's order. */
   readonly order: readonly number[];
   /** How many voters a prefix of the order needs, if it has this many other seats. */

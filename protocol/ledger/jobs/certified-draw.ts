@@ -10,7 +10,13 @@ import { drawId } from '../../sampling/draw.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import type { NetworkParameters, Seat } from '../genesis.ts';
-import { certifiedTermsOf, firstWindowMs, type JobRecord, rulesOfLane } from '../job-record.ts';
+import {
+  certifiedTermsOf,
+  firstWindowMs,
+  hasPartLanes,
+  type JobRecord,
+  rulesOfLane,
+} from '../job-record.ts';
 import type { StateCursor } from '../state.ts';
 import { orderOfLane, planOf } from './draw.ts';
 
@@ -112,6 +118,7 @@ export function certifiedRulesOf(
   const rules = rulesOfLane(job, record, genesis.parameters, lane);
   return {
     ...rules,
+    isOptional: lane > 0 && hasPartLanes(record),
     order: orderOfLane(record, lane, id),
     needed: laneTable({ waves: [present(record.plan, 'the plan of a drawn job')] }, rules).needed,
     isSigned: (statement, signature) => {

@@ -14,6 +14,7 @@ import { seatsOf } from '../epochs/epoch-change.ts';
 import {
   certifiedTermsOf,
   closeCertifiedLane,
+  hasPartLanes,
   type JobRecord,
   rulesOfLane,
 } from '../job-record.ts';
@@ -76,7 +77,7 @@ export function orderCertificate(
   const at = { height: block.height, proposer: index < 0 ? null : index };
   entry.set(closeCertified(before, laneRules, statement, messageHash(signed), at));
   touch(cursor, { job, lane });
-  if (result.kind === 'claim' && laneRules.needsValue)
+  if (result.kind === 'claim' && laneRules.needsValue && !laneRules.isOptional)
     taskStore(cursor).result(job).set(result.value);
   return null;
 }
@@ -120,7 +121,9 @@ export function endCertifiedJob(
   const lanes = Array.from({ length: plan.lanes }, (_, lane) =>
     certifiedEntry(cursor, id, lane).existing(),
   );
-  const ends = lanes.map(({ outcome, claim, abstained }) => ({
+  const isSplit = hasPartLanes(record);
+  if (isSplit) mark('PT11');
+  const ends = (isSplit ? lanes.slice(0, 1) : lanes).map(({ outcome, claim, abstained }) => ({
     outcome,
     hasValue: (claim?.valueCid ?? null) !== null,
     abstained,

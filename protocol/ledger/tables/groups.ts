@@ -14,6 +14,7 @@ import {
   orderLength,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
+import { hasProfiles } from '../../table/group.ts';
 import { groupRules } from '../../table/terms.ts';
 import type { BlockContext } from '../context.ts';
 import { chooseCertifiedLanes } from '../jobs/certified-draw.ts';
@@ -24,6 +25,7 @@ import { votersOf } from '../task-payment.ts';
 import type { GroupTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, turnLossExponent } from '../tasks/task.ts';
 import { hasFormat, roomFor } from './deposit.ts';
+import { laneCountOfGroup } from './group-lanes.ts';
 import { dropTask } from './job-slots.ts';
 import { failRun, leaveRun } from './lifecycle.ts';
 import { failOrder } from './order-outcomes.ts';
@@ -109,12 +111,12 @@ export function orderGroup(
   }
   const { adversary } = head;
   const lossExponent = turnLossExponent(head, block.height);
-  const { perLane } = planOf(
+  const plan = planOf(
     { lossExponent, adversary, tier: 'ledger', subtasks: 1 },
     rules.seats.length,
     0,
   );
-  const terms = termsOf(ledger, table, head, perLane);
+  const terms = termsOf(ledger, table, head, plan.perLane);
   store.group().set({
     terms,
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
@@ -126,7 +128,15 @@ export function orderGroup(
   const { timeUnits, slowItemMsMax } = groupRules[terms.allows];
   const slowItemMs = Math.min(job.slowItemMs + batchMs * timeUnits(chosen), slowItemMsMax);
   cursor.events.push({ kind: 'group-job', table, job: jobId(job) });
-  openJob(cursor, job, block, block.parent, { tier: 'ledger', spare: 0, lossExponent, slowItemMs });
+  const lanes = rules.features.parts ? laneCountOfGroup(store, chosen, plan) : 1;
+  openJob(cursor, job, block, block.parent, {
+    tier: 'ledger',
+    spare: 0,
+    lossExponent,
+    slowItemMs,
+    items: lanes,
+    subtasks: lanes,
+  });
   chooseCertifiedLanes(cursor, jobId(job), true, rules);
 }
 
@@ -147,6 +157,7 @@ function fitsGroup(result: GroupResult, { terms, orders }: RunningGroup): boolea
   return (
     result.results.length <= orders.length &&
     hasFormat(result, terms.format) &&
+    (result.profile === null || hasProfiles(terms)) &&
     groupRules[terms.allows].allowsResult(result)
   );
 }
@@ -171,8 +182,9 @@ export function afterGroup(
     ledger.cursor.job(jobId(job))!.plan!.seatSetHash,
     ledger.rules.seatSet,
   );
-  if (tableStore(ledger.cursor).head(table).existing().isDeleted)
-    failRun(ledger, table, 'TABLE_DELETED');
+  const { isDeleted } = tableStore(ledger.cursor).head(table).existing();
+  if (result.profile !== null && !isDeleted) store.profile().set(result.profile);
+  if (isDeleted) failRun(ledger, table, 'TABLE_DELETED');
   else if (group.isCanceled) failRun(ledger, table, 'TABLE_CANCELLED');
   else if (result.results.every(({ failure }) => failure !== null))
     failRun(ledger, table, noSuccessCode);

@@ -32,6 +32,7 @@ import {
   outcomesField,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
+import { profileShape } from '../../table/encoding/profile.ts';
 import { countShape } from '../../table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../table/limits.ts';
 import { type StateCursor, uint64Big } from '../state.ts';
@@ -124,6 +125,7 @@ const pageCodec = /* @__PURE__ */ codec(
   list(queuedShape, orderPageCount, 1),
 );
 const countCodec = /* @__PURE__ */ codec('order count', 16, uint(waitingOrderCountMax, 1));
+const profileCodec = /* @__PURE__ */ codec('profile', 1_024, profileShape);
 const keptShape = struct({ first: countShape, next: countShape, removedMs: uint(timeMsMax) });
 export type KeptOutcomes = ShapeOf<typeof keptShape>;
 const keptCodec = /* @__PURE__ */ codec('kept outcomes', 64, keptShape);
@@ -141,6 +143,7 @@ export const orderKeys = {
   room: (table: Uint8Array) => concatBytes(utf8('order-room/'), table),
   page: (table: Uint8Array, page: number) => concatBytes(utf8('order-page/'), table, uint64(page)),
   group: (table: Uint8Array) => concatBytes(utf8('table-group/'), table),
+  profile: (table: Uint8Array) => concatBytes(utf8('table-profile/'), table),
   kept: (table: Uint8Array, writer: Uint8Array) => concatBytes(keptTag, table, writer),
   outcome: (table: Uint8Array, writer: Uint8Array, number: number) =>
     concatBytes(utf8('outcome/'), table, writer, uint64(number)),
@@ -165,6 +168,8 @@ export function orderStore(cursor: StateCursor, table: Uint8Array) {
     room: () => cursor.place(countCodec, orderKeys.room(table)),
     page: (page: number) => cursor.place(pageCodec, orderKeys.page(table, page)),
     group: () => cursor.place(groupCodec, orderKeys.group(table)),
+    /** From rules 7: that of the last group which had one. */
+    profile: () => cursor.place(profileCodec, orderKeys.profile(table)),
     /** The numbers of a writer's outcomes, and the time at which the last removed one had ended. */
     kept: (writer: Uint8Array) => cursor.place(keptCodec, orderKeys.kept(table, writer)),
     outcome: (writer: Uint8Array, number: number) =>

@@ -6,7 +6,7 @@ import { type GroupLog, groupResultCodec } from '../../table/encoding/orders.ts'
 import type { PageLimits } from '../../table/encoding/page.ts';
 import { callBaseFuel, gatheredCodec } from '../../table/encoding/rounds.ts';
 import { gather, stepParts } from '../../table/format.ts';
-import { runGroup } from '../../table/group.ts';
+import { recordLane, runGroup } from '../../table/group.ts';
 import { type TableWork, unlessFailed } from '../../table/host.ts';
 import type { StateCursor } from '../state.ts';
 import type { GroupTask, TableTask } from '../tasks/store.ts';
@@ -36,6 +36,10 @@ export function* runTableLane(
 ): TableWork<TableLaneResult> {
   mark('Z47');
   const { fuelItem } = task.job;
+  if (task.kind === 'group' && lane > 0) {
+    const value = yield* unlessFailed(recordLane(task.log, lanes, lane));
+    return { value: 'failure' in value ? Uint8Array.of(0) : value, fuel: 0n };
+  }
   if (task.kind === 'group') {
     const result = yield* unlessFailed(runGroup(task.log, limits));
     if ('failure' in result) return { value: Uint8Array.of(0), fuel: 0n };

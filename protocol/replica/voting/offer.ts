@@ -31,7 +31,9 @@ export function offeredCertificates(
 export function endsTask({ votings }: ReplicaState, chain: ChainState): boolean {
   if (votings.lanes.size === 0) return false;
   if (votings.ending?.chain === chain) return votings.ending.endsTask;
-  const open = [...votings.lanes.values()].filter((voting) => canClose(voting, chain));
+  const open = [...votings.lanes.values()].filter(
+    (voting) => !voting.rules.isOptional && canClose(voting, chain),
+  );
   const unfinished = new Set<Hex>(
     open.filter(({ certificate }) => certificate === null).map(({ rules }) => hex(rules.job)),
   );

@@ -57,7 +57,9 @@ function recipients(
   const { rules, seats } = voting;
   const about = message.kind === 'vote' ? message.answer : message.result;
   const isUsual = about.kind === 'claim' && own.extra === 0 && seats === state.rules.ledger.seats;
-  if (!usesCollectors(state) || !isUsual) return null;
+  // The seats of lane 0 need the certificate of a lane of parts.
+  const isForOthers = rules.isOptional && message.kind === 'certify';
+  if (!usesCollectors(state) || !isUsual || isForOthers) return null;
   mark('VT8');
   const { leaderOf } = state.rules.engine;
   const length = message.kind === 'certify' ? waitViews + 1 : 0;

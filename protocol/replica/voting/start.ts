@@ -1,9 +1,11 @@
 /** Decides when our seat runs a certificate lane: only if the seats before it would not be enough. */
-import { mark } from '../../assert.ts';
+import { mark, present } from '../../assert.ts';
 import { type Hex, hex, sameBytes } from '../../bytes.ts';
 import type { LaneCertificate } from '../../job/statement.ts';
 import { enoughPrefix } from '../../lane/certified/lane.ts';
 import { isDisconnected } from '../connections.ts';
+import { dutyKey } from '../duty.ts';
+import type { Duty } from '../effect.ts';
 import type { ReplicaState } from '../state.ts';
 import type { OwnPart, Voting } from './state.ts';
 
@@ -111,6 +113,43 @@ function isOccupied({ votings }: ReplicaState, { table, rules }: Voting, own: Ow
   );
 }
 
+/** Another lane of the same job. */
+function laneOf(
+  { votings }: ReplicaState,
+  { draw, rules }: Voting,
+  lane: number,
+): Voting | undefined {
+  return votings.lanes.get(dutyKey(draw.drawId, rules.job, lane));
+}
+
+/** The seats that should be running a lane, if we have a seat in it. */
+function runningSeats(state: ReplicaState, voting: Voting): readonly number[] {
+  const own = present(voting.own, 'our part in a lane of a job that we have a seat in');
+  return wantedSeats(voting, hopefulSeats(state, voting, own), own.extra);
+}
+
+/**
+ * Whether a lane of parts would save its group time. It cannot if it needs a seat that merges.
+ * @see spec/protocol/parts.md PT13
+ */
+function canHelp(state: ReplicaState, part: Voting): boolean {
+  mark('PT13');
+  const group = laneOf(state, part, 0);
+  if (group === undefined || group.certificate !== null) return false;
+  const merging = runningSeats(state, group);
+  return runningSeats(state, part).every((seat) => !merging.includes(seat));
+}
+
+/** Tells the execution of a group which lanes of parts to wait for. */
+function dutyOf(state: ReplicaState, voting: Voting, { duty }: OwnPart): Duty {
+  if (duty.lane > 0) return duty;
+  const awaitedLanes = Array.from({ length: duty.lanes }, (_, lane) => lane).filter((lane) => {
+    const part = laneOf(state, voting, lane);
+    return part?.rules.isOptional === true && (part.certificate !== null || canHelp(state, part));
+  });
+  return awaitedLanes.length > 0 ? { ...duty, awaitedLanes } : duty;
+}
+
 /** Starts our execution of a lane without a certificate, if it is needed. @see spec/protocol/voting.md VT2 */
 export function considerStart(state: ReplicaState, voting: Voting, own: OwnPart): void {
   const isHopeful = hopefulSeats(state, voting, own);
@@ -122,7 +161,8 @@ export function considerStart(state: ReplicaState, voting: Voting, own: OwnPart)
     const isWanted = wantedSeats(voting, isHopeful, own.extra).includes(own.duty.seat);
     if (!isWanted || isOccupied(state, voting, own)) return;
   }
-  own.execution = 'running';
   own.at.restart = null;
-  state.effects.push({ kind: 'execute', duty: own.duty });
+  if (voting.rules.isOptional && !canHelp(state, voting)) return;
+  own.execution = 'running';
+  state.effects.push({ kind: 'execute', duty: dutyOf(state, voting, own) });
 }

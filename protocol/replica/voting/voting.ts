@@ -133,7 +133,7 @@ function record(
 }
 
 function adopt(state: ReplicaState, voting: Voting, signed: SignedOf<LaneCertificate>): void {
-  const { own, seats, table, rules } = voting;
+  const { key, own, seats, table, rules } = voting;
   const { result, seat: sender } = signed.statement;
   voting.certificate = signed;
   state.votings.ending = null;
@@ -143,9 +143,11 @@ function adopt(state: ReplicaState, voting: Voting, signed: SignedOf<LaneCertifi
     wakeBy(state, own.at.send);
     if (own.result !== null) compare(state, own.duty, own.result.claim, certifiedClaim(voting));
   }
-  if (result.kind !== 'claim' || !rules.needsValue) return;
+  if (!rules.needsValue) return;
   const keys = result.voters.map(({ seat }) => hex(seats[seat]!.publicKey));
-  state.effects.push({ kind: 'certified', table, keys, value: result.value });
+  const value = result.kind === 'claim' ? result.value : null;
+  if (rules.isOptional) state.effects.push({ kind: 'parts-certified', key, keys, value });
+  else if (result.kind === 'claim') state.effects.push({ kind: 'certified', table, keys, value });
 }
 
 function certifiedClaim({ certificate }: Voting): LaneClaim | null {

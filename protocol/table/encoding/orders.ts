@@ -1,5 +1,6 @@
 /** The formats of orders, and the input and result of the job that runs a group of them. */
 
+import { minBigInt } from '../../big-integers.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
 import { layouts, variant } from '../../codec/layouts.ts';
@@ -20,6 +21,7 @@ import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../../params.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { rowValueBytesMax } from '../row.ts';
 import type { TableFormat } from './format.ts';
+import { profileShape } from './profile.ts';
 import {
   cidShape,
   countShape,
@@ -28,7 +30,6 @@ import {
   roundCountMax,
   tableFailureShape,
   tableSizeFields,
-  withPatchOfFormat,
 } from './rounds.ts';
 
 /** The limits of a small order. Messages and fuel are counted over all of its rounds. */
@@ -185,12 +186,18 @@ const orderResultShape = layouts(
 );
 export type OrderResult = ShapeOf<typeof orderResultShape>;
 
-export const groupResultShape = withPatchOfFormat({
+const groupResultFields = {
   ...tableSizeFields,
   log: logNameShape,
   /** One for each order that was started. The other orders stay in the queue. */
   results: list(orderResultShape, groupOrderCountMax, 1),
-});
+};
+/** From rules 7, the value of a group that has parts ends with their profile. */
+export const groupResultShape = layouts(
+  variant(struct(groupResultFields), { format: 1, profile: null }),
+  variant(struct({ ...groupResultFields, ...patchField }), { format: 2, profile: null }),
+  variant(struct({ ...groupResultFields, ...patchField, profile: profileShape }), { format: 2 }),
+);
 export type GroupResult = ShapeOf<typeof groupResultShape>;
 export const groupResultCodec: Codec<GroupResult> = /* @__PURE__ */ codec(
   'group result',
@@ -206,6 +213,11 @@ export function orderLimitsOf(order: OrderSize): {
   return order.size === 'small'
     ? { fuel: orderFuelMax, messages: orderMessageCountMax }
     : { fuel: order.fuelMax, messages: largeOrderLimits.messages };
+}
+
+/** As much of some fuel as an order's budget buys. */
+export function affordableFuel(rate: bigint, { budget }: TableOrder, fuel: bigint): bigint {
+  return rate === 0n ? fuel : minBigInt(fuel, (budget / rate) * rateFuel);
 }
 
 /** The most that an order pays for its work and for its growth. */

@@ -11,6 +11,7 @@
  * - `rows.ts` answers their reads from the trie. It runs in the sandbox too if that can read the table's files.
  * - `scout.ts` finds the rows that later messages need, for a host that has to fetch them.
  * - `signatures.ts` has the request that checks a signature, and decides which encodings are valid.
+ * - `trace.ts` notes what a call has read, for the parts in which a group can run (`../parts/`).
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
  * This file hands an order to the host. The rules are in spec/protocol/transactions.md.
@@ -18,18 +19,25 @@
 import { assert, mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
 import { featuresOf } from '../../versions.ts';
-import type { TableOrder, TransactionTerms } from '../encoding/orders.ts';
+import {
+  affordableFuel,
+  orderLimitsOf,
+  type TableOrder,
+  type TransactionTerms,
+} from '../encoding/orders.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { GroupRow } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, largeOrderLimits } from '../limits.ts';
 import { encodeLines } from '../lines.ts';
 import { numberedLines } from '../messages.ts';
+import { divide } from '../parts/division.ts';
+import { GroupParts } from '../parts/group-parts.ts';
 import type { TrieOverlay } from '../trie/overlay.ts';
 import type { TransactCost } from './message.ts';
 import { hashOutcomes, isApplied } from './outcomes.ts';
 import { OrderRows, type RowsOfGroup } from './rows.ts';
-import type { SequenceResult } from './sequence.ts';
+import type { OrderCalls, SequenceResult, SequenceTerms } from './sequence.ts';
 
 /** What the host may spend in one group on scouting. No result depends on it. */
 const lookAheadMax: TransactCost = { fuel: 2n ** 35n, bytes: 32 * 1024 * 1024 };
@@ -49,57 +57,94 @@ export type TransactedOrder = {
 
 /** Runs the transactions of one group. */
 export class GroupTransactions {
+  /** Null if the calls make fewer than two parts. */
+  readonly parts: GroupParts | null;
   readonly #terms: TransactionTerms;
   readonly #rows: RowsOfGroup;
+  /** Parts and the serial run need the same lines. */
+  readonly #calls = new Map<TableOrder, OrderCalls>();
   #spare = lookAheadMax;
 
-  constructor(terms: TransactionTerms, overlay: TrieOverlay) {
+  constructor(terms: TransactionTerms, orders: readonly TableOrder[], overlay: TrieOverlay) {
     this.#terms = terms;
     this.#rows = { overlay, hintBytes: hintBytesMax };
+    const division = divide(orders);
+    this.parts =
+      division &&
+      new GroupParts(orders, division, {
+        table: terms.table,
+        view: overlay.view,
+        terms: this.#sequenceTerms(),
+        callsOf: (order) => this.#callsOf(order),
+        openRows: () => new OrderRows(this.#rows),
+      });
   }
 
-  /**
-   * Changes no row.
-   * @param limit - The fuel that the order may use.
-   * @throws TableFault
-   * @see spec/protocol/transactions.md Z131, Z137
-   */
-  *run(order: TableOrder, place: number, limit: bigint): TableWork<TransactedOrder> {
-    mark('Z131');
-    const { table, owners, createdMs, timeMs, rules } = this.#terms;
-    const { overlay } = this.#rows;
-    const { separator } = overlay.view;
-    const lines = yield* numberedLines(order.lines);
-    const messages = lines.length;
-    const exceeded = (): TransactedOrder => {
-      mark('Z137');
-      const bytes = Math.min(largeOrderLimits.rowBytes, Number(limit / byteFuel));
-      return { used: { fuel: limit, bytes }, messages, done: null };
+  #sequenceTerms(): SequenceTerms {
+    const { rules } = this.#terms;
+    return {
+      separator: this.#rows.overlay.view.separator,
+      checksSignatures: rules !== null && featuresOf(rules).signatureRequests,
+      appliesUpdates: rules !== null && featuresOf(rules).commutingUpdates,
+      spare: this.#spare,
     };
-    assert(messages <= largeOrderLimits.messages, 'no more lines fit into an order');
+  }
+
+  /** @throws TableFault */
+  *#callsOf(order: TableOrder): TableWork<OrderCalls> {
+    const known = this.#calls.get(order);
+    if (known !== undefined) return known;
+    const { table, owners, createdMs, timeMs, rules, rate } = this.#terms;
+    const lines = yield* numberedLines(order.lines);
+    assert(lines.length <= largeOrderLimits.messages, 'no more lines fit into an order');
     const context = {
       table: hex(table),
       writer: hex(order.writer),
       owners: owners.map(hex),
       createdMs,
       timeMs,
-      separator,
+      separator: this.#rows.overlay.view.separator,
       ...(rules !== null && { rules }),
     };
-    const task = {
+    const calls = {
       context: JSON.stringify(context).slice(1, -1),
-      separator,
-      checksSignatures: rules !== null && featuresOf(rules).signatureRequests,
-      appliesUpdates: rules !== null && featuresOf(rules).commutingUpdates,
       lines,
       fuel: order.fuel,
-      limit,
-      spare: this.#spare,
+      limit: affordableFuel(rate, order, orderLimitsOf(order).fuel),
+    };
+    this.#calls.set(order, calls);
+    return calls;
+  }
+
+  /**
+   * Changes no row.
+   * @throws TableFault
+   * @see spec/protocol/transactions.md Z131, Z137
+   */
+  *run(order: TableOrder, place: number): TableWork<TransactedOrder> {
+    mark('Z131');
+    const { parts } = this;
+    const records = parts?.takeRecords(place);
+    const calls = yield* this.#callsOf(order);
+    const { limit } = calls;
+    const messages = calls.lines.length;
+    const exceeded = (): TransactedOrder => {
+      mark('Z137');
+      const bytes = Math.min(largeOrderLimits.rowBytes, Number(limit / byteFuel));
+      return { used: { fuel: limit, bytes }, messages, done: null };
+    };
+    const task = {
+      ...this.#sequenceTerms(),
+      ...calls,
+      ...(parts?.isDivided(place) && { isProfiled: true }),
+      ...(records && { records }),
     };
     const rows = new OrderRows(this.#rows);
     const result = (yield { kind: 'transact', place, task, rows }) as SequenceResult;
     if (result.end === 'no-entry') throw new TableFault(tableFailure('TABLE_NO_TRANSACT'));
     this.#spare = result.spare;
+    if (parts !== null)
+      yield* parts.noteOrder(place, (result.end === 'done' && result.footprints) || []);
     if (result.end === 'exceeded') return exceeded();
     const values = yield* rows.valuesAfter(result.changes);
     const outcomes = yield* encodeLines(result.outcomes);

@@ -11,7 +11,7 @@ const waitCountMin = 8;
 const passCountMax = 4;
 
 /** Runs a message without any effect, as if missing rows did not exist. Returns whether none was missing. */
-export type ScoutingRun = (at: number) => boolean;
+type ScoutingRun = (at: number) => boolean;
 
 /** Runs later messages only to learn which rows the host lacks. */
 export class Scout {

@@ -7,6 +7,7 @@ import { utf8Length } from '../row.ts';
 import {
   type MessageRows,
   type MessageRun,
+  type MessageTerms,
   type RangeQuery,
   runMessage,
   type StoredRange,
@@ -14,24 +15,38 @@ import {
   type TransactCall,
   type TransactCost,
 } from './message.ts';
-import { Scout, type ScoutingRun } from './scout.ts';
+import { Scout } from './scout.ts';
+import { type CallTrace, Footprints, traced } from './trace.ts';
 
-export type SequenceTask = {
-  /** The fields that the inputs of all messages share, as JSON without braces. */
-  readonly context: string;
+/** What all calls of a group have in common. */
+export type SequenceTerms = {
   readonly separator: string | null;
   /** Whether the rules allow requests that check a signature. */
   readonly checksSignatures?: boolean;
   /** Whether the rules allow updates in an output. */
   readonly appliesUpdates?: boolean;
+  /** What may still be spent on scouting. */
+  readonly spare: TransactCost;
+};
+
+export type OrderCalls = {
+  /** The fields that the inputs of all messages share, as JSON without braces. */
+  readonly context: string;
   /** Each is `[key,line,message]`. */
   readonly lines: readonly string[];
   /** The fuel limits of each message, and of the order. */
   readonly fuel: bigint;
   readonly limit: bigint;
-  /** What may still be spent on scouting. */
-  readonly spare: TransactCost;
 };
+
+export type SequenceTask = SequenceTerms &
+  OrderCalls & {
+    readonly kind?: 'order';
+    /** Whether the result has the footprints of the messages. */
+    readonly isProfiled?: boolean;
+    /** What parts have recorded, one line for each message. No result depends on it. */
+    readonly records?: readonly string[];
+  };
 
 /** A key, and its new value as JSON. A sandbox that has read the row by itself adds what it has read. */
 export type RowWrite = readonly [key: string, value: string, before?: StoredRow];
@@ -42,6 +57,8 @@ export type SequenceResult =
   | {
       readonly end: 'done';
       readonly outcomes: readonly string[];
+      /** Only for a task that `isProfiled`: one line of JSON for each message. */
+      readonly footprints?: readonly string[];
       /** The writes that no question has carried to the host. */
       readonly changes: readonly RowWrite[];
       readonly used: TransactCost;
@@ -70,47 +87,60 @@ class RowsMissing extends Error {}
 const missingRow: StoredRow = ['null', 64];
 const missingRange: StoredRange = { lines: [], depth: 128 };
 
-class Sequence {
-  /** The number of times that a message has had to wait for rows. */
-  waitCount = 0;
+export type TracedRun = MessageRun & { readonly trace: CallTrace };
+
+/** The messages of some orders, each of which sees what the earlier ones have written. */
+export class Sequence {
   spare: TransactCost;
-  readonly #task: SequenceTask;
+  /** The number of times that a message has had to wait for rows. */
+  #waitCount = 0;
+  readonly #terms: SequenceTerms;
+  readonly #messages: readonly { readonly order: OrderCalls; readonly line: string }[];
   readonly #channel: RowChannel;
   readonly #call: SequenceCall;
+  readonly #scout: Scout;
   readonly #known = new Map<string, StoredRow>();
   readonly #unsent = new Map<string, string>();
 
-  constructor(task: SequenceTask, channel: RowChannel, call: SequenceCall) {
-    this.#task = task;
+  constructor(
+    terms: SequenceTerms,
+    orders: readonly OrderCalls[],
+    channel: RowChannel,
+    call: SequenceCall,
+  ) {
+    this.#terms = terms;
+    this.#messages = orders.flatMap((order) => order.lines.map((line) => ({ order, line })));
     this.#channel = channel;
     this.#call = call;
-    this.spare = task.spare;
+    this.#scout = new Scout(this.#messages.length, (at) => this.#scoutAt(at));
+    this.spare = terms.spare;
+  }
+
+  *run(at: number, allowance: TransactCost): Generator<RowFetch, TracedRun, void> {
+    yield* this.#scout.before(at, this.#waitCount);
+    let run: TracedRun | null;
+    while ((run = unlessThrown(RowsMissing, () => this.#attempt(at, allowance))) === null)
+      yield { isNeeded: true };
+    return run;
   }
 
   /** @throws RowsMissing */
-  run(at: number, allowance: TransactCost): MessageRun {
-    const rows: MessageRows = {
+  #attempt(at: number, allowance: TransactCost): TracedRun {
+    const stored: MessageRows = {
       row: (key) => this.#waitFor(() => this.#row(key)),
       range: (query) => this.#waitFor(() => this.#range(query)),
     };
-    const { separator, checksSignatures, appliesUpdates, fuel } = this.#task;
-    const terms = {
-      input: this.#inputAt(at),
-      separator,
-      checksSignatures,
-      appliesUpdates,
-      fuel,
-      allowance,
-    };
-    const run = runMessage(terms, rows, this.#call(at, false));
+    const { rows, call, trace } = traced(stored, this.#call(at, false));
+    const run = runMessage(this.#termsAt(at, allowance), rows, call);
     for (const [key, value] of run.writes) {
       this.#known.set(key, [value, this.#known.get(key)![1]]);
       this.#unsent.set(key, value);
     }
-    return run;
+    return { ...run, trace };
   }
 
-  readonly scout: ScoutingRun = (at) => {
+  /** Runs a message without any effect. Returns whether none of its rows was missing. */
+  #scoutAt(at: number): boolean {
     if (this.spare.fuel <= 0n || this.spare.bytes <= 0) return true;
     let isComplete = true;
     const orElse = <T>(found: T | null, missing: T): T => {
@@ -121,35 +151,28 @@ class Sequence {
       row: (key) => orElse(this.#row(key), missingRow),
       range: (query) => orElse(this.#range(query), missingRange),
     };
-    const { separator, checksSignatures, appliesUpdates, fuel } = this.#task;
-    const terms = {
-      input: this.#inputAt(at),
-      separator,
-      checksSignatures,
-      appliesUpdates,
-      fuel,
-      allowance: this.spare,
-    };
-    const { cost } = runMessage(terms, rows, this.#call(at, true));
+    const { cost } = runMessage(this.#termsAt(at, this.spare), rows, this.#call(at, true));
     this.spare = { fuel: this.spare.fuel - cost.fuel, bytes: this.spare.bytes - cost.bytes };
     return isComplete;
-  };
+  }
 
   get changes(): readonly RowWrite[] {
     return [...this.#unsent];
   }
 
-  #inputAt(at: number): string {
-    const line = this.#task.lines[at]!;
+  #termsAt(at: number, allowance: TransactCost): MessageTerms {
+    const { order, line } = this.#messages[at]!;
+    const { separator, checksSignatures, appliesUpdates } = this.#terms;
     const keyEnd = textEnd(line, 1);
     const message = line.slice(line.indexOf(',', keyEnd + 1) + 1, -1);
-    return `{${this.#task.context},"key":${line.slice(1, keyEnd)},"message":${message}}`;
+    const input = `{${order.context},"key":${line.slice(1, keyEnd)},"message":${message}}`;
+    return { input, separator, checksSignatures, appliesUpdates, fuel: order.fuel, allowance };
   }
 
   #waitFor<T>(ask: () => T | null): T {
     for (let found = ask(); ; found = ask()) {
       if (found !== null) return found;
-      this.waitCount++;
+      this.#waitCount++;
       if (this.#channel.wait === undefined) throw new RowsMissing();
       this.#channel.wait();
     }
@@ -179,26 +202,26 @@ export function* runSequence(
   call: SequenceCall,
   onInvalid?: (at: number, detail: string) => void,
 ): Generator<RowFetch, SequenceResult, void> {
-  const sequence = new Sequence(task, channel, call);
-  const scout = new Scout(task.lines.length, sequence.scout);
+  const sequence = new Sequence(task, [task], channel, call);
+  const footprints = task.isProfiled ? new Footprints() : null;
   const outcomes: string[] = [];
   let outcomeBytes = 0;
   let used: TransactCost = { fuel: 0n, bytes: 0 };
   for (let at = 0; at < task.lines.length; at++) {
-    yield* scout.before(at, sequence.waitCount);
     const allowance = {
       fuel: task.limit - used.fuel,
       bytes: largeOrderLimits.rowBytes - used.bytes,
     };
-    let run: MessageRun | null;
-    while ((run = unlessThrown(RowsMissing, () => sequence.run(at, allowance))) === null)
-      yield { isNeeded: true };
+    const run = yield* sequence.run(at, allowance);
     outcomeBytes += utf8Length(run.outcome ?? '') + 1;
     if (run.outcome === null || outcomeBytes > largeOrderLimits.outcomeBytes)
       return { end: 'exceeded', spare: sequence.spare };
     outcomes.push(run.outcome);
+    footprints?.add(run.trace, run);
     if (run.detail !== undefined) onInvalid?.(at, run.detail);
     used = { fuel: used.fuel + run.cost.fuel, bytes: used.bytes + run.cost.bytes };
   }
-  return { end: 'done', outcomes, changes: sequence.changes, used, spare: sequence.spare };
+  const { changes, spare } = sequence;
+  const profiled = footprints && { footprints: footprints.lines };
+  return { end: 'done', outcomes, changes, used, spare, ...profiled };
 }

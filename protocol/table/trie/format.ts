@@ -7,10 +7,10 @@ import { TrieOverlay } from './overlay.ts';
 import { stepTriePart, type TriePartOutput } from './step.ts';
 
 export const trieRules: FormatRules<2, TriePartOutput> = {
-  *openGroup({ terms }) {
+  *openGroup({ terms, orders }) {
     const rows = yield* TrieOverlay.open(terms.root, terms.patch);
     const canTransact = terms.allows === 'transactions';
-    return { rows, transactions: canTransact ? new GroupTransactions(terms, rows) : null };
+    return { rows, transactions: canTransact ? new GroupTransactions(terms, orders, rows) : null };
   },
   gather: gatherTrie,
   stepPart: stepTriePart,

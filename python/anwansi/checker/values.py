@@ -473,8 +473,11 @@ group_log = extended(dict(terms=group_terms, orders=many(waiting_order, 256, 1))
 order_result = extended(dict(
     failure=maybe(table_failure), fuel=uint(2**40), growth=uint(2**25), round=uint(8),
     messages=uint(8_192), refusals=maybe(cid), refused=uint(8_192)), outcome_root)
+group_profile = struct(
+    calls=uint(2**32, 1), fuel=uint(2**40), reads=uint(2**32), conflicts=uint(2**32),
+    keys=many(struct(key=utf8(200), count=uint(2**32)), 3))
 group_result = extended(dict(**table_size, log=log_name, results=many(order_result, 256, 1)),
-                        patch_name)
+                        patch_name, dict(profile=group_profile))
 gathered = union(
     done=extended(dict(**table_size, parts=many(cid, 64), messages=count, partBytes=count,
                        refusals=maybe(cid), refused=count), patch_name),

@@ -71,6 +71,7 @@ import {
   tableBytesMax,
 } from '../../../protocol/table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { hiddenWorld, smallProgram } from '../../support/ledger/world.ts';
 import { projectFiles } from '../../support/project-files.ts';
 
@@ -249,6 +250,13 @@ const transition = {
   outcome: { kind: 'failed', failure },
   endedHeight: height,
 } as const;
+const profile = {
+  calls: 2 ** 32,
+  fuel: 2n ** 40n,
+  reads: 2 ** 32,
+  conflicts: 2 ** 32,
+  keys: times(3, { key: 'k'.repeat(rowKeyBytesMax), count: 2 ** 32 }),
+};
 
 const largest: Record<StateKeyKind, readonly Largest[]> = {
   certified: at(({ cursor }) => certifiedEntry(cursor, id, 0), {
@@ -629,9 +637,11 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
         entry: 'transact',
         outcomes: id,
       }),
+      profile,
     },
     earners: times(4 * seats, id),
   }),
+  'table-profile': ofOrders((store) => store.profile(), profile),
   outcomes: ofOrders((store) => store.kept(id), { first: count, next: count, removedMs: timeMs }),
   'outcome-sweep': at(({ cursor }) => sweepPlace(cursor), id),
   outcome: ofOrders((store) => store.outcome(id, count), { tag: tokens, endedMs: timeMs }),

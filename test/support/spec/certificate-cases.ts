@@ -7,8 +7,8 @@ import {
 } from '../../../protocol/job/statement.ts';
 import { certifiedLaneCodec, certifiedVerdicts } from '../../../protocol/lane/certified/lane.ts';
 import { recordCodec } from '../../../protocol/ledger/job-record.ts';
-import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
-import { transactionLog } from './table-cases.ts';
+import { groupLogCodec, groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
+import { transactionLog, trieGroupResult } from './table-cases.ts';
 import { claim, type Draw, recordInFour, signer, type WireType, wireType } from './wire-cases.ts';
 
 const height = (d: Draw) => d.int(2 ** 48);
@@ -90,4 +90,18 @@ export const sevenTypes: readonly WireType[] = [
     'job record in rules 7',
   ),
   wireType(groupLogCodec, (d) => transactionLog(d, d.int(255, 7)), 'group log in rules 7'),
+  wireType(
+    groupResultCodec,
+    (d) => ({
+      ...trieGroupResult(d),
+      profile: {
+        calls: d.int(2 ** 32, 1),
+        fuel: d.big(2n ** 40n),
+        reads: d.int(2 ** 32),
+        conflicts: d.int(2 ** 32),
+        keys: d.many(3, () => ({ key: d.pick(['', 'a/1', 'é']), count: d.int(2 ** 32) })),
+      },
+    }),
+    'group result in rules 7',
+  ),
 ];

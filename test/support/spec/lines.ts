@@ -19,6 +19,7 @@ export const seriesLetters: Readonly<Record<string, string>> = {
   hidden: 'H',
   certificates: 'CT',
   voting: 'VT',
+  parts: 'PT',
   ledger: 'L',
   epochs: 'G',
   machine: 'U',

@@ -382,6 +382,26 @@ export function transactionLog(d: Draw, rules: number | null): GroupLog {
   };
 }
 
+export const trieGroupResult = (d: Draw) => ({
+  format: 2 as const,
+  profile: null,
+  ...trieSize(d),
+  log: { cid: cid(d), bytes: d.int(10 * 2 ** 20, 1) },
+  results: [
+    {
+      failure: d.maybe(() => failure(d)),
+      fuel: BigInt(d.int(2 ** 40)),
+      growth: d.int(2 ** 25),
+      round: d.int(8),
+      messages: d.int(8_192),
+      refusals: null,
+      refused: d.int(8_192),
+      ...entryOfResult(d),
+    },
+  ],
+  ...patchName(d),
+});
+
 const transactionThat = (does: string, drawChange: typeof change): WireType =>
   wireType(signedTransactionCodec, transactionWith(drawChange), `signed transaction that ${does}`);
 
@@ -430,24 +450,7 @@ export const sixTypes: readonly WireType[] = [
     ...patchName(d),
   })),
   inSix(groupLogCodec, (d) => (d.flag() ? transactionLog(d, null) : largeLog(d))),
-  inSix(groupResultCodec, (d) => ({
-    format: 2 as const,
-    ...trieSize(d),
-    log: { cid: cid(d), bytes: d.int(10 * 2 ** 20, 1) },
-    results: [
-      {
-        failure: d.maybe(() => failure(d)),
-        fuel: BigInt(d.int(2 ** 40)),
-        growth: d.int(2 ** 25),
-        round: d.int(8),
-        messages: d.int(8_192),
-        refusals: null,
-        refused: d.int(8_192),
-        ...entryOfResult(d),
-      },
-    ],
-    ...patchName(d),
-  })),
+  inSix(groupResultCodec, trieGroupResult),
   inSix(tableProofCodec, (d) => {
     const limit = d.maybe(() => d.int(16_384, 1));
     const range = { prefix: name(d), from: name(d), isAfter: d.flag(), limit };
@@ -511,6 +514,7 @@ export const tableTypes: readonly WireType[] = [
   })),
   wireType(groupResultCodec, (d) => ({
     format: 1 as const,
+    profile: null,
     ...size(d),
     log: logName(d),
     results: d.many(

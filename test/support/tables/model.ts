@@ -2,16 +2,27 @@
 
 import { LocalTries } from '../../../node/program/local-tries.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
-import { hash } from '../../../protocol/crypto/hash.ts';
+import { hash, sha256 } from '../../../protocol/crypto/hash.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 import type { StepReply } from '../../../protocol/execution/step.ts';
 import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import type { PageLimits, TablePage } from '../../../protocol/table/encoding/page.ts';
 import { patchOf, type TableOutcomeSize } from '../../../protocol/table/encoding/rounds.ts';
-import type { TableWork, TransactRequest, TrieRequest } from '../../../protocol/table/host.ts';
+import type {
+  GroupPart,
+  PartsReply,
+  PartsRequest,
+  TableWork,
+  TransactRequest,
+  TransactRows,
+  TrieRequest,
+} from '../../../protocol/table/host.ts';
 import { emptyTableList, pageCodec, pagesOfList } from '../../../protocol/table/legacy/page.ts';
+import { runPart } from '../../../protocol/table/parts/part.ts';
+import { noRecord, reusing } from '../../../protocol/table/parts/record.ts';
 import type { TransactCall } from '../../../protocol/table/transact/message.ts';
+import type { RowFetch } from '../../../protocol/table/transact/sequence.ts';
 import { runSequence, type SequenceResult } from '../../../protocol/table/transact/sequence.ts';
 import { withChanges } from '../../../protocol/table/trie/changes.ts';
 import { changesIn, patchCodec } from '../../../protocol/table/trie/patch.ts';
@@ -88,12 +99,17 @@ export const swappingProgram: TransactCall = (input, _fuel, read) => {
 export const linesOf = (values: readonly unknown[]): Uint8Array =>
   utf8(values.map((one) => `${JSON.stringify(one)}\n`).join(''));
 
+export const digestOfAnswer = (answer: Uint8Array): string => hex(sha256(answer));
+
 /** Stores blobs and answers the requests of a transition. */
 export class TableHost {
   readonly blobs = new Map([[hex(emptyTableList.cid), emptyTableList.bytes]]);
   readonly tries = new LocalTries();
   program = bankProgram;
   transaction = swappingProgram;
+  /** Answers an offer of parts. `record` runs one. */
+  onParts: (offer: PartsRequest, record: (part: GroupPart) => readonly string[]) => PartsReply =
+    () => ({ records: [] });
 
   constructor() {
     this.tries.add(new TrieView(null, null));
@@ -128,6 +144,7 @@ export class TableHost {
       else if (asked.kind === 'write') next = work.next(asked.blobs.map((blob) => this.put(blob)));
       else if (asked.kind === 'trie') next = work.next(this.#open(asked));
       else if (asked.kind === 'transact') next = work.next(this.#transact(asked));
+      else if (asked.kind === 'parts') next = work.next(this.#parts(asked));
       else next = work.next(asked.kind === 'call' ? this.program(asked.input) : undefined);
     }
     return next.value;
@@ -140,7 +157,22 @@ export class TableHost {
   }
 
   #transact({ task, rows }: TransactRequest): SequenceResult {
-    const sequence = runSequence(task, rows, () => this.transaction);
+    const call = (at: number) =>
+      reusing(task.records?.[at] ?? noRecord, digestOfAnswer, this.transaction);
+    return this.#withRows(runSequence(task, rows, call), rows);
+  }
+
+  #parts(request: PartsRequest): PartsReply {
+    const record = ({ open }: GroupPart) => {
+      const { task, rows } = this.run(open());
+      const part = runPart(task, rows, () => this.transaction, digestOfAnswer);
+      return this.#withRows(part, rows).records;
+    };
+    if (request.isRequired) return { records: request.parts.map(record) };
+    return this.onParts(request, record);
+  }
+
+  #withRows<T>(sequence: Generator<RowFetch, T, void>, rows: TransactRows): T {
     for (let next = sequence.next(); ; next = sequence.next()) {
       if (next.done) return next.value;
       this.run(rows.load(next.value));

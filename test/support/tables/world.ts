@@ -355,6 +355,7 @@ const nothing = { parts: [], messages: 0, partBytes: 0, refusals: null, refused:
 const lies = {
   group: groupResultCodec.encode({
     ...emptySize,
+    profile: null,
     log: { cid: bankId, bytes: 1 },
     results: [
       {

@@ -10,7 +10,7 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { driveTable, TableBlobs } from '../../../../node/program/local-table.ts';
 import { LocalTries } from '../../../../node/program/local-tries.ts';
-import { transactInSandbox } from '../../../../node/program/transact-host.ts';
+import { assertOrderOutcome, transactInSandbox } from '../../../../node/program/transact-host.ts';
 import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';
 import { childCommand, probeHardening } from '../../../../node/sandbox/executor/sandbox.ts';
 import { threadExecutor } from '../../../../node/sandbox/executor/thread.ts';
@@ -93,7 +93,7 @@ async function openSeat(rows: Rows, program: Uint8Array, recycleTaskCount = 1_00
   };
   /** Runs a group as a lane does. Returns its result, and the orders whose reads the validator has answered. */
   const run = async (group: GroupLog, beforeOrder: (place: number) => unknown = () => {}) => {
-    const transactStored = storedTransactions(executor, never);
+    const transactStored = storedTransactions(executor, never).transact;
     const host = new TableHost();
     const answered: number[] = [];
     const read = { ...seat.read(history), isLane: true } as const;
@@ -111,6 +111,7 @@ async function openSeat(rows: Rows, program: Uint8Array, recycleTaskCount = 1_00
         { executor, programPath, signal: never },
         answer,
       );
+      assertOrderOutcome(outcome);
       if (outcome.kind === 'local') throw new Error(outcome.reason);
       return outcome.result;
     };
