@@ -210,7 +210,7 @@ describe.each(['source', 'built'])('a client of the %s program', (kind) => {
   });
 });
 
-test('a row that is no counter is refused, and never overwritten', async () => {
+test('a row that is not a counter is refused, and never overwritten', async () => {
   const data = defineData({ rows: { stock: collection(v.string()) } });
   const put = data.transaction(({ db }) => db.stock.set('a', '5'));
   const earlier = await clientTable(defineTable(data, { put }));

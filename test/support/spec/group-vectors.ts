@@ -116,7 +116,7 @@ function updateGroups(): readonly Group[] {
   return [
     updating('two additions, and then the fallback of the second', taking, 2),
     updating('the same under rules 6', taking, 1, null),
-    updating('an addition to a row that is no counter', '+["p/1",0,null,null,0]\n<1\n!"no"'),
+    updating('an addition to a row that is not a counter', '+["p/1",0,null,null,0]\n<1\n!"no"'),
     updating('a fallback that no addition names', '>["s",1]\n<1\n!"no"'),
     updating('a stream that is trimmed', '-["s",9,2]\n>["s",{"t":8}]\n>["s",{"t":8}]\n<1', 3),
     updating('a trim that takes the last key', '-["s",9,1023]\n<1'),
