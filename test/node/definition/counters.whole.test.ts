@@ -174,6 +174,36 @@ test('only under rules 7 is the fuel of a call the same whatever its counter and
   expect(await fuelsOf(null)).toBeGreaterThan(1);
 });
 
+describe('in the profile of a group', () => {
+  const adding = plain(add(1), emit);
+
+  test('additions, refusals by a bound, events and their removal are not conflicts', async () => {
+    const table = await open(7);
+    await table.run(Array(32).fill(plain(emit)));
+    table.timeMs += 5_000;
+    const calls = await table.run(Array(32).fill(adding));
+    expect(calls.filter(({ outcome }) => outcome[0] === 'done')).toHaveLength(10);
+    // The counter, the stream, 10 new events, and 32 old ones without the 20 that were removed.
+    expect(table.rowCount()).toBe(2 + 10 + 12);
+    expect(table.profile).toMatchObject({ calls: 32, conflicts: 0, keys: [] });
+  });
+
+  // A part gets eight calls in a row, so only from the ninth on has another part added.
+  test.each([
+    [7, 0],
+    [8, 1],
+  ])('a read of the counter after %i additions makes %i conflicts', async (at, count) => {
+    const table = await open(7);
+    await table.run(
+      Array(32)
+        .fill(adding)
+        .with(at, plain(add(1), get)),
+    );
+    const keys = count === 0 ? [] : [{ key: 'stock:a', count }];
+    expect(table.profile).toMatchObject({ conflicts: count, keys });
+  });
+});
+
 describe.each(['source', 'built'])('a client of the %s program', (kind) => {
   const openClient = () => clientTable(definition, { program: kind === 'built' ? program : null });
 

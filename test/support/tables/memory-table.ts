@@ -11,6 +11,7 @@ import {
   groupLogCodec,
   type TableOrder,
 } from '../../../protocol/table/encoding/orders.ts';
+import type { GroupProfile } from '../../../protocol/table/encoding/profile.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
@@ -43,6 +44,8 @@ export async function memoryTable(
     scope: { table: hex(address), createdMs: 1_700_000_000_000 },
     timeMs: 1_800_000_000_000,
     root: first.root,
+    /** That of the last order. */
+    profile: null as GroupProfile | null,
     rowCount: (): number => tries.get(table.root)?.top?.rows ?? 0,
     /** Returns the outcome, fuel and log of each transaction. */
     run: async (lines: readonly Line[], entry: 'transact' | 'step' = 'transact') => {
@@ -86,6 +89,7 @@ export async function memoryTable(
       if (failure !== null)
         throw new Error(`the order failed with ${failure.code}: ${failure.detail}`);
       table.root = result.root;
+      table.profile = result.profile;
       const outcomes = groupLogCodec.decode(blobs.get(result.log.cid)!).outcomes?.[0];
       return linesOfBytes(outcomes ?? new Uint8Array(0)).map((line, at) => ({
         ...notes[at]!,
