@@ -2,6 +2,7 @@
 
 import { taskOutcome } from '../../node/validator/runtime/machines/turns.ts';
 import { textOf, utf8 } from '../../protocol/bytes.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
 import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { laneInput } from '../../protocol/ledger/machines/turns.ts';
@@ -10,6 +11,7 @@ import { laneTaskOf, runTableLane } from '../../protocol/ledger/tables/run-lane.
 import { encodedTurns } from '../../protocol/machine/shared-lane.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
+import { groupResultCodec } from '../../protocol/table/encoding/orders.ts';
 import { logging, type Step } from '../support/machines/world.ts';
 import { bankProgram, type TableHost } from '../support/tables/model.ts';
 import { smallPages } from '../support/tables/world.ts';
@@ -50,7 +52,10 @@ function compute(
   const task = store.task(duty.job).get()!;
   if ('table' in task) {
     host.program = isFalse ? falseBank : bankProgram;
-    return host.run(runTableLane(laneTaskOf(store.cursor, task), duty, smallPages));
+    const result = host.run(runTableLane(laneTaskOf(store.cursor, task), duty, smallPages));
+    const made = tryDecode(groupResultCodec, result.value);
+    if (made?.format === 2) host.follow(made);
+    return result;
   }
   if (task.kind !== 'turn' && task.kind !== 'shared')
     throw new Error(`the simulation cannot run a task of kind ${task.kind}`);

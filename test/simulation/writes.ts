@@ -7,8 +7,10 @@ import type { Duty, Effect } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
 import type { Voting } from '../../protocol/replica/voting/state.ts';
 import { type TableChange, tableAddress } from '../../protocol/table/encoding/change.ts';
+import { TrieView } from '../../protocol/table/trie/view.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { type BatchLine, linesOf, TableHost } from '../support/tables/model.ts';
+import { type StepLine, steppingProgram } from '../support/tables/parts.ts';
 import { bankId } from '../support/tables/world.ts';
 import { laneMessageOf } from './coalition.ts';
 import { type Machine, realMachine } from './machine.ts';
@@ -25,6 +27,7 @@ export const workMs = 10;
 export const stalledMs = 10 ** 7;
 const limitMs = 60_000;
 
+const tableTerms = { program: bankId, writers: null, lossExponent: 9, adversary: 'max' } as const;
 const writeTerms = { program: bankId, fuel: 10_000n, rounds: 1, expected: null, budget: 10n ** 6n };
 export const bulkTerms = { ...writeTerms, each: null, isEdit: false };
 /** The first batch makes several pages, so that the second has enough parts for several lanes. */
@@ -94,8 +97,7 @@ export class Writes {
     this.#table = tableAddress(world.network.rules.network, this.#keys.publicKey, 'bank');
     scene.tables.push(this.#table);
     this.#holders = world.nodes.map((node) => holder(scene, node));
-    const terms = { program: bankId, writers: null, lossExponent: 9, adversary: 'max' } as const;
-    this.#send({ kind: 'create', name: 'bank', ...terms });
+    this.#send({ kind: 'create', name: 'bank', ...tableTerms });
     this.pass(2_000);
   }
 
@@ -125,6 +127,25 @@ export class Writes {
     this.#sentMs.set(tag, this.world.now);
     this.#send({ kind: 'order', table: this.#table, tag, lines: linesOf(lines), ...writeTerms });
     return tag;
+  }
+
+  /** Creates a table of format 2, which the laws do not follow. Returns a function that makes one write to it. */
+  transactions(): (lines: readonly StepLine[]) => { readonly ms: number; readonly job: EndedJob } {
+    const name = 'steps';
+    const table = tableAddress(this.world.network.rules.network, this.#keys.publicKey, name);
+    this.host.tries.add(new TrieView('/', null));
+    this.host.transaction = steppingProgram;
+    this.#send({ kind: 'create', name, ...tableTerms, separator: '/' });
+    this.pass(2_000);
+    return (lines) => {
+      const tag = ++this.#serial;
+      const large = { entry: 'transact', fuel: 2n ** 24n, fuelMax: 2n ** 30n } as const;
+      this.#sentMs.set(tag, this.world.now);
+      this.#send({ kind: 'order', table, tag, lines: linesOf(lines), ...writeTerms, ...large });
+      this.until(() => this.tookMs.has(tag));
+      this.pass(4 * hopMs);
+      return { ms: this.tookMs.get(tag)!, job: this.ended.at(-1)! };
+    };
   }
 
   /** Starts a bulk transition. */

@@ -44,15 +44,11 @@ export class PartCertificates {
   }
 }
 
-/** How many parts of groups this node has run itself, taken from a certificate, or waited for in vain. */
-export type PartCounts = { run: number; certified: number; late: number };
-
 export type SeatPartsHost = PartsHost & {
   readonly duty: Duty;
   readonly held: HeldTable;
   readonly supply: Pick<TableSupply, 'pages'>;
   readonly certificates: PartCertificates;
-  readonly counts: PartCounts;
   readonly signal: AbortSignal;
 };
 
@@ -83,7 +79,7 @@ async function certifiedRecords(
  */
 async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Promise<PartRecords> {
   mark('PT14');
-  const { duty, counts, signal } = host;
+  const { duty, signal } = host;
   const records: PartRecords = parts.map(() => null);
   const callsOf = (some: readonly number[]): number =>
     some.reduce((sum, part) => sum + parts[part]!.calls, 0);
@@ -93,7 +89,6 @@ async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Prom
       host,
     );
     for (const [at, part] of some.entries()) records[part] = recordsOf(outcomes[at]!);
-    counts.run += some.length;
   };
   const waiting = new AbortController();
   const until = AbortSignal.any([signal, waiting.signal]);
@@ -103,7 +98,6 @@ async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Prom
     const arrival = certifiedRecords(host, lane, sizes, until).then((found) => {
       if (found === null || until.aborted) return;
       for (const [at, part] of theirs.entries()) records[part] = found[at]!;
-      counts.certified += theirs.length;
     });
     return { theirs, arrival: arrival.catch(() => undefined) };
   });
@@ -120,7 +114,6 @@ async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Prom
     waiting.abort();
   }
   const late = others.filter((part) => records[part] === null);
-  counts.late += late.length;
   // With one sandbox, the merge runs these calls as quickly as a part would.
   if (host.width > 1) await run(late);
   return records;
@@ -138,6 +131,5 @@ export async function answerSeatParts(
   }
   const outcomes = await runParts(request.parts, host);
   for (const outcome of outcomes) if ('kind' in outcome) throw new Abstention(outcome.class);
-  host.counts.run += outcomes.length;
   return { records: outcomes.map(recordsOf) };
 }

@@ -37,7 +37,7 @@ import { Abstention, laneFetchCountMax } from '../runtime/lanes/supply.ts';
 import { taskOutcome } from '../runtime/machines/turns.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import type { Keepings } from './keeping.ts';
-import { answerSeatParts, type PartCertificates, type PartCounts } from './lane-parts.ts';
+import { answerSeatParts, type PartCertificates } from './lane-parts.ts';
 import { type LeaseReason, type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
 import { storedTransactions } from './stored-transactions.ts';
 import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
@@ -61,7 +61,6 @@ export type TableLaneParts = {
   readonly wrote: (table: Uint8Array) => void;
   readonly running: Set<RunningTableLane>;
   readonly certificates: PartCertificates;
-  readonly partCounts: PartCounts;
 };
 
 /** How many parts of a round a seat has run, and how many it was drawn for. */
@@ -322,7 +321,6 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal:
           held: { table, adversary: head.adversary },
           supply: parts.supply,
           certificates: parts.certificates,
-          counts: parts.partCounts,
           signal,
         });
       case 'trie':

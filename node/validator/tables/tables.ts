@@ -333,7 +333,6 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
       wrote: late.holder.look,
       running,
       certificates: new PartCertificates(),
-      partCounts: { run: 0, certified: 0, late: 0 },
     },
     noteKey: tables.index.noteKey,
     noteCertified: (certified) => {

@@ -7,6 +7,7 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import {
   groupLogCodec,
+  groupResultShape,
   orderShape,
   type TableOrder,
   type TransactionTerms,
@@ -170,9 +171,5 @@ function storedFields({ terms: { allows: _, rules, ...always }, orders, ...group
 
 function storedResult(group: Group) {
   const { outcomes, result } = run(group);
-  const { format: _, results, ...version } = result;
-  return {
-    outcomes,
-    result: { ...version, results: results.map(({ entry: _entry, ...one }) => one) },
-  };
+  return { outcomes, result: withoutTags(result, groupResultShape) };
 }

@@ -1,0 +1,295 @@
+// Goal: a group has the same root, outcomes and fuel whichever of its parts have run, and parts cost at most one
+// more execution.
+// Method: random groups of a small interpreted program, whose hints make random divisions, against the serial run.
+
+import { describe, expect, test } from 'vitest';
+import { hex, joinBytes, utf8 } from '../../../protocol/bytes.ts';
+import { hash } from '../../../protocol/crypto/hash.ts';
+import { stream } from '../../../protocol/crypto/stream.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import {
+  groupLogCodec,
+  groupResultCodec,
+  type TableOrder,
+} from '../../../protocol/table/encoding/orders.ts';
+import { recordLane, runGroup } from '../../../protocol/table/group.ts';
+import { divide, partCountMax, partsOfLane } from '../../../protocol/table/parts/division.ts';
+import { partsBytesMax } from '../../../protocol/table/parts/group-parts.ts';
+import { piecesOfValue, recordsOfParts } from '../../../protocol/table/parts/lane-value.ts';
+import { isWorthSplitting } from '../../../protocol/table/parts/policy.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { rounds } from '../../support/effort.ts';
+import { groupOf } from '../../support/spec/group-vectors.ts';
+import { reachEveryLine } from '../../support/spec/lines.ts';
+import { TableHost } from '../../support/tables/model.ts';
+import {
+  drawStepOrder,
+  orderOfSteps,
+  type Step,
+  type StepLine,
+  separateLines,
+  stepFuel,
+  steppingProgram,
+} from '../../support/tables/parts.ts';
+import { numberedRows, viewOf } from '../../support/tables/trie-model.ts';
+
+const inLedger = 'test/protocol/ledger/tables/part-lanes.test.ts';
+reachEveryLine('parts', {
+  PT10: inLedger,
+  PT11: inLedger,
+  PT12: inLedger,
+  PT13: 'test/simulation/part-lanes.whole.test.ts',
+  PT14: 'test/node/validator/tables/lane-parts.apart.test.ts',
+});
+
+const start = viewOf(numberedRows(20, { seen: 1 }, 'p/'), '/');
+const terms = { ...groupOf('', utf8('')).terms, rules: 7, root: start.root, rate: 1n };
+
+type Choice = (records: () => readonly string[], part: number) => readonly string[] | null;
+const noPart: Choice = () => null;
+const everyPart: Choice = (records) => records();
+
+type Setting = { readonly rules?: number | null; readonly lacksRows?: boolean };
+
+/** A host that lacks rows repeats calls, and scouts. */
+function hostOf(lacksRows = false): TableHost {
+  const host = new TableHost();
+  host.tries.add(start);
+  host.transaction = steppingProgram;
+  if (!lacksRows) host.view = () => start;
+  return host;
+}
+
+function run(
+  orders: readonly TableOrder[],
+  choose: Choice,
+  { rules = 7, lacksRows }: Setting = {},
+) {
+  const host = hostOf(lacksRows);
+  const spent = { parts: { calls: 0, fuel: 0n }, merge: { calls: 0, fuel: 0n } };
+  let phase = spent.merge;
+  host.transaction = (input, limit, read) => {
+    const reply = steppingProgram(input, limit, read);
+    phase.calls++;
+    phase.fuel += reply.kind === 'ok' ? reply.fuel : limit;
+    return reply;
+  };
+  host.onParts = ({ parts }, record) => {
+    phase = spent.parts;
+    const records = parts.map((part, at) => choose(() => record(part), at));
+    phase = spent.merge;
+    return { records };
+  };
+  const result = host.run(runGroup({ terms: { ...terms, rules }, orders }));
+  const outcomes = (groupLogCodec.decode(host.get(result.log.cid)).outcomes ?? [])
+    .flatMap((bytes) => linesOfBytes(bytes))
+    .map((line) => JSON.parse(line));
+  // The value commits to the root, the outcomes, the fuel and the profile.
+  return { value: hex(groupResultCodec.encode(result)), result, outcomes, ...spent };
+}
+
+function drawGroup(seed: number) {
+  const random = stream(hash('dev', 'parts', seed));
+  const keyCount = [3, 40, 400][random.below(3)]!;
+  const orders = Array.from({ length: 1 + random.below(6) }, () => drawStepOrder(random, keyCount));
+  return { orders, random };
+}
+
+describe('random groups', () => {
+  test('have the value of the serial run with any subset of their parts', () => {
+    const seen = new Set<string>();
+    const calls = { serial: 0, merged: 0 };
+    for (let seed = 0; seed < rounds(120); seed++) {
+      const { orders, random } = drawGroup(seed);
+      const rules = seed % 4 === 0 ? null : 7;
+      const serial = run(orders, noPart, { rules });
+      const whole = run(orders, everyPart, { rules });
+      const somePart: Choice = (records) => (random.below(2) === 0 ? records() : null);
+      const some = run(orders, somePart, { rules, lacksRows: seed % 3 === 0 });
+      expect([whole.value, some.value], `seed ${seed}`).toEqual([serial.value, serial.value]);
+      expect(whole.parts.calls).toBeLessThanOrEqual(divide(orders)?.calls ?? 0);
+      expect(whole.merge.calls).toBeLessThanOrEqual(serial.merge.calls);
+      calls.serial += serial.merge.calls;
+      calls.merged += whole.merge.calls;
+      for (const { failure } of serial.result.results) seen.add(failure?.code ?? 'succeeded');
+      for (const [kind, reply] of serial.outcomes) seen.add(reply === 'bound' ? reply : kind);
+    }
+    const failures = ['TABLE_BATCH', 'TABLE_BUDGET', 'TABLE_NOT_SMALL', 'TABLE_VERSION'];
+    const outcomes = ['bound', 'done', 'invalid', 'out-of-fuel', 'refused', 'trapped'];
+    expect([...seen].sort()).toEqual([...failures, ...outcomes, 'succeeded'].sort());
+    expect(calls.merged).toBeGreaterThan(calls.serial / 10);
+    expect(calls.merged).toBeLessThan(calls.serial / 2);
+  });
+
+  test('have the same rows, outcomes and fuel without their hints', () => {
+    for (let seed = 0; seed < rounds(20); seed++) {
+      const { orders } = drawGroup(seed);
+      const [hinted, plain] = [orders, orders.map((order) => ({ ...order, hints: null }))].map(
+        (some) => run(some, everyPart).result,
+      );
+      expect([plain!.root, plain!.results]).toEqual([hinted!.root, hinted!.results]);
+    }
+  });
+
+  test('have the same records on a host that lacks rows', () => {
+    for (let seed = 0; seed < rounds(20); seed++) {
+      const { orders } = drawGroup(seed);
+      if (divide(orders) === null) continue;
+      const [lacking, whole] = [true, false].map((lacksRows) =>
+        hostOf(lacksRows).run(recordLane({ terms, orders }, 2, 1)),
+      );
+      expect(lacking, `seed ${seed}`).toEqual(whole);
+    }
+  });
+
+  test('have another value if the merge does not compare reads', () => {
+    const withoutReads: Choice = (records) =>
+      records().map((line) => line && JSON.stringify([...JSON.parse(line).slice(0, 2), []]));
+    const differs = Array.from({ length: 10 }, (_, seed) => {
+      const { orders } = drawGroup(seed);
+      return (
+        run(orders, withoutReads).result.root.join() !== run(orders, noPart).result.root.join()
+      );
+    });
+    expect(differs).toContain(true);
+  });
+});
+
+const linesOfSteps = (count: number, steps: (at: number) => readonly Step[]): StepLine[] =>
+  Array.from({ length: count }, (_, at) => ['k', steps(at)]);
+
+describe('the division', () => {
+  const partsOf = (count: number, hints: readonly number[] = []) => {
+    const order = orderOfSteps(separateLines(count), { hints: Uint8Array.from(hints) });
+    return divide([order]) && [...divide([order])!.partsOfLines[0]!];
+  };
+
+  test('deals runs of eight calls, from sixteen calls on', () => {
+    expect(partsOf(15)).toBe(null);
+    expect(partsOf(18)!.join('')).toBe('000000001111111100');
+    expect(new Set(partsOf(2_000)).size).toBe(partCountMax);
+  });
+
+  test('keeps equal hints together, the most frequent first', () => {
+    const hints = [200, 7, 9, 9, 7, 9, 3, ...new Array(17).fill(0)];
+    expect(partsOf(24, hints)!.join('')).toBe('0100102' + '00000000' + '11111111' + '2');
+    expect(partsOf(24, new Array(24).fill(5))).toBe(null);
+  });
+
+  test('leaves out an order that expects a version', () => {
+    const orders = [{}, { expected: 1 }].map((one) => orderOfSteps(separateLines(16), one));
+    expect(divide(orders)).toMatchObject({ calls: 16, sizes: [8, 8] });
+  });
+
+  test('gives each part to one lane, and the fewest to lane 0', () => {
+    expect([0, 1, 2].map((lane) => partsOfLane(5, 3, lane))).toEqual([[2], [1, 4], [0, 3]]);
+  });
+});
+
+describe('the profile', () => {
+  const cases: Record<string, [steps: (at: number) => readonly Step[], conflicts: number]> = {
+    'rows of their own': [(at) => separateLines(32)[at]![1], 0],
+    'additions to one counter': [(at) => [['add', 'c/1', 2 + 2 * (at % 2)]], 0],
+    'appends to one stream': [() => [['append', '', 0]], 0],
+    'writes to one row': [() => [['set', 'p/1', 0]], 0],
+    'a read of a counter': [(at) => [[at === 31 ? 'get' : at === 0 ? 'add' : '', 'c/1', 4]], 1],
+    'a read before the write': [(at) => [[at === 0 ? 'get' : 'set', 'q/1', 0]], 0],
+    'a range over a new row': [(at) => [at === 0 ? ['set', 'q/5', 0] : ['range', 'q/1', 1]], 24],
+    'a full range that ends before it': [
+      (at) => [at === 0 ? ['set', 'p/z', 0] : ['range', 'p/', 2]],
+      0,
+    ],
+    'a call that fails': [(at) => [[at === 9 ? 'trap' : '', '', 0]], 1],
+  };
+
+  test.each(Object.keys(cases))('counts the calls that run twice, with %s', (name) => {
+    const [steps, conflicts] = cases[name]!;
+    const { result, merge } = run([orderOfSteps(linesOfSteps(32, steps))], everyPart);
+    expect([result.profile!.conflicts, merge.calls]).toEqual([conflicts, conflicts]);
+  });
+
+  test('names the three keys that cause most conflicts, and only from rules 7', () => {
+    const keys = 'aaaabbbcccdd'.split('').map((letter) => `q/${letter}`);
+    const steps = (at: number): Step[] =>
+      at === 0 ? keys.map((key) => ['set', key, 0]) : [['get', keys[at - 8] ?? 'q/z', 0]];
+    const orders = [orderOfSteps(linesOfSteps(24, steps))];
+    expect(run(orders, noPart).result.profile).toMatchObject({
+      calls: 24,
+      reads: 23,
+      conflicts: 12,
+      keys: [
+        { key: 'q/a', count: 4 },
+        { key: 'q/b', count: 3 },
+        { key: 'q/c', count: 3 },
+      ],
+    });
+    expect(run(orders, noPart, { rules: null }).result.profile).toBe(null);
+  });
+
+  test.each([
+    [{}, 256, true],
+    [{}, 255, false],
+    [{ conflicts: 26 }, 256, false],
+    [{ reads: 801 }, 256, false],
+  ])('with %o makes the next %i calls heavy: %s', (changes, calls, isHeavy) => {
+    const last = { calls: 100, fuel: 100n * 2n ** 19n, reads: 800, conflicts: 25, keys: [] };
+    expect(isWorthSplitting({ ...last, ...changes }, calls)).toBe(isHeavy);
+  });
+});
+
+describe('a hostile writer', () => {
+  test('cannot make the parts of an order use more than its limit', () => {
+    const fuelMax = BigInt(10 * stepFuel);
+    const orders = [orderOfSteps(separateLines(400, stepFuel - 1_000), { fuelMax })];
+    const { parts, merge, result } = run(orders, everyPart);
+    expect(result.results[0]!.failure!.code).toBe('TABLE_NOT_SMALL');
+    expect(parts.fuel).toBeLessThanOrEqual(fuelMax);
+    expect(merge.fuel).toBeLessThanOrEqual(fuelMax);
+  });
+
+  test('cannot make the records longer than their limit', () => {
+    const host = hostOf();
+    host.transaction = () => ({ kind: 'ok', value: new Uint8Array(2 ** 18).fill(1), fuel: 1n });
+    const orders = [orderOfSteps(separateLines(16))];
+    const pieces = piecesOfValue(host.run(recordLane({ terms, orders }, 1, 0)))!;
+    const bytes = joinBytes(pieces.map((cid) => host.get(cid)));
+    expect(bytes.length).toBeLessThanOrEqual(partsBytesMax + 16);
+    expect(linesOfBytes(bytes).filter((line) => line !== '')).toHaveLength(8);
+  });
+});
+
+describe('records of others', () => {
+  const orders = [orderOfSteps(separateLines(40))];
+  const serial = run(orders, noPart);
+
+  test('come back from the values of their lanes', () => {
+    const host = hostOf();
+    const byPart = new Map<number, readonly string[]>();
+    for (const lane of [1, 2]) {
+      const pieces = piecesOfValue(host.run(recordLane({ terms, orders }, 3, lane)))!;
+      const blobs = pieces.map((cid) => host.get(cid));
+      const records = host.run(recordsOfParts(blobs, [8, 8]))!;
+      for (const [at, part] of partsOfLane(5, 3, lane).entries()) byPart.set(part, records[at]!);
+      for (const sizes of [[8], [8, 9]]) expect(host.run(recordsOfParts(blobs, sizes))).toBe(null);
+    }
+    const merged = run(orders, (_, part) => byPart.get(part) ?? null);
+    expect([merged.value, merged.merge.calls]).toEqual([serial.value, 8]);
+  });
+
+  test('are not found in a value or in pieces of another form', () => {
+    const cid = blobCid(utf8('a'));
+    const values = [Uint8Array.of(0), new Uint8Array(36), joinBytes(new Array(65).fill(cid))];
+    expect(values.map(piecesOfValue)).toEqual([null, null, null]);
+    expect(piecesOfValue(cid)).toEqual([cid]);
+    for (const piece of [Uint8Array.of(255, 10), utf8(`${'a'.repeat(2 ** 18)}\n`)])
+      expect(new TableHost().run(recordsOfParts([piece], [1]))).toBe(null);
+  });
+
+  test.each(['{', '7', '[]', '[-1,"<1\\n",[]]', '[1,2,[]]', '[1,"<1\\n",[1]]', '[9e9,"<1\\n",[]]'])(
+    'are ignored if the line is %s',
+    (line) => {
+      const merged = run(orders, (records) => records().map(() => line));
+      expect([merged.value, merged.merge.calls]).toEqual([serial.value, 40]);
+    },
+  );
+});
