@@ -33,6 +33,8 @@ export class GroupParts {
   readonly #profiler = new Profiler();
   /** For each part, how many of its records earlier orders have taken. */
   readonly #taken: number[];
+  /** The places of the orders whose lines are malformed, so that only one part has to parse them. */
+  readonly #malformed = new Set<number>();
   #reply: PartsReply | undefined;
 
   constructor(orders: readonly TableOrder[], division: CallDivision, source: PartSource) {
@@ -74,10 +76,11 @@ export class GroupParts {
     const orders: PartOrder[] = [];
     for (const [place, parts] of partsOfLines.entries()) {
       if (!parts.includes(part)) continue;
-      const own = [...parts.keys()].filter((at) => parts[at] === part);
-      const whole = yield* unlessFailed(this.#source.callsOf(this.#orders[place]!));
+      const own: number[] = [];
+      for (let at = 0; at < parts.length; at++) if (parts[at] === part) own.push(at);
+      const whole = yield* this.#callsAt(place);
       const count = own.length;
-      if ('failure' in whole) orders.push({ context: '', lines: [], fuel: 0n, limit: 0n, count });
+      if (whole === null) orders.push({ context: '', lines: [], fuel: 0n, limit: 0n, count });
       else {
         const limit = (whole.limit * BigInt(count)) / BigInt(parts.length);
         orders.push({ ...whole, lines: own.map((at) => whole.lines[at]!), limit, count });
@@ -95,6 +98,15 @@ export class GroupParts {
       spare: { fuel: shareOf(terms.spare.fuel), bytes: bytesOf(terms.spare.bytes) },
     } as const;
     return { task, rows: openRows() };
+  }
+
+  /** Null if the order is malformed. */
+  *#callsAt(place: number): TableWork<OrderCalls | null> {
+    if (this.#malformed.has(place)) return null;
+    const calls = yield* unlessFailed(this.#source.callsOf(this.#orders[place]!));
+    if (!('failure' in calls)) return calls;
+    this.#malformed.add(place);
+    return null;
   }
 
   isDivided(place: number): boolean {

@@ -19,7 +19,7 @@ export type PartOrder = OrderCalls & { readonly count: number };
 export type PartTask = SequenceTerms & {
   readonly kind: 'part';
   readonly orders: readonly PartOrder[];
-  /** No further order starts after this much fuel. */
+  /** The limit on the fuel of all its calls. */
   readonly groupFuel: bigint;
   /** The limit on the bytes of rows, and separately on those of the records. */
   readonly bytes: number;
@@ -54,7 +54,7 @@ export function* runPart(
   const first = { line: 0, record: 0 };
   for (const { lines, limit, count } of task.orders) {
     if (fuel >= task.groupFuel) break;
-    const end = fuel + limit;
+    const end = minBigInt(fuel + limit, task.groupFuel);
     for (const at of lines.keys()) {
       const { outcome, cost, trace } = yield* sequence.run(first.line + at, {
         fuel: end - fuel,

@@ -7,6 +7,8 @@ import type { Footprint, KeySpan } from '../transact/trace.ts';
 
 /** A range is compared with this many of the keys that the group writes in its span. */
 const spanKeyCountMax = 64;
+/** A range without rows is cheap, and would be kept until the group ends, so only this many of them count. */
+const rangeCountMax = 32_768;
 
 /** Which part has first written a key, and the numbers of that call and of the first call of another part. */
 type KeyWriters = { readonly part: number; readonly first: number; other: number | null };
@@ -18,6 +20,7 @@ export class Profiler {
   readonly #writers = new Map<string, KeyWriters>();
   readonly #readers: ProfiledCall[] = [];
   #calls = 0;
+  #rangeCount = 0;
   #fuel = 0n;
 
   /** Adds the calls of the next order. @param footprints - As JSON; empty if the order has exceeded its limits. */
@@ -26,7 +29,10 @@ export class Profiler {
       if (isDue(line.length)) yield pause;
       const footprint = JSON.parse(line) as Footprint;
       if (footprint === null) continue;
-      const [fuel, reads, writes] = footprint;
+      const [fuel, allReads, writes] = footprint;
+      const reads = allReads.filter(
+        (read) => typeof read === 'string' || this.#rangeCount++ < rangeCountMax,
+      );
       const reader = { number: this.#calls + at, part: parts[at]!, reads };
       this.#fuel += BigInt(fuel);
       this.#readers.push(reader);

@@ -10,11 +10,18 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import {
   groupLogCodec,
   groupResultCodec,
+  largeGroupLimits,
   type TableOrder,
 } from '../../../protocol/table/encoding/orders.ts';
 import { recordLane, runGroup } from '../../../protocol/table/group.ts';
+import type { PartsRequest } from '../../../protocol/table/host.ts';
+import { numberedLines } from '../../../protocol/table/messages.ts';
 import { divide, partCountMax, partsOfLane } from '../../../protocol/table/parts/division.ts';
-import { partsBytesMax } from '../../../protocol/table/parts/group-parts.ts';
+import {
+  GroupParts,
+  type PartSource,
+  partsBytesMax,
+} from '../../../protocol/table/parts/group-parts.ts';
 import { piecesOfValue, recordsOfParts } from '../../../protocol/table/parts/lane-value.ts';
 import { isWorthSplitting } from '../../../protocol/table/parts/policy.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
@@ -245,6 +252,41 @@ describe('a hostile writer', () => {
     expect(result.results[0]!.failure!.code).toBe('TABLE_NOT_SMALL');
     expect(parts.fuel).toBeLessThanOrEqual(fuelMax);
     expect(merge.fuel).toBeLessThanOrEqual(fuelMax);
+  });
+
+  test('cannot make the parts use more than the limit of a group', () => {
+    const fuel = 2n ** 30n;
+    const orders = Array.from({ length: partCountMax }, (_, at) =>
+      orderOfSteps(separateLines(8, Number(fuel) - 2 ** 20), {
+        fuel,
+        hints: new Uint8Array(8).fill(at + 1),
+      }),
+    );
+    const { parts, result } = run(orders, everyPart);
+    expect(result.results).toHaveLength(3);
+    expect(parts.fuel).toBeLessThanOrEqual(largeGroupLimits.fuel);
+  });
+
+  test('cannot make the profile keep more ranges than its limit', () => {
+    const ranges = (): Step[] => Array.from({ length: 64 }, (_, at) => ['range', 'z/', 1 + at]);
+    const orders = new Array<TableOrder>(20).fill(orderOfSteps(linesOfSteps(32, ranges)));
+    expect(run(orders, noPart).result.profile).toMatchObject({ calls: 640, reads: 32_768 });
+  });
+
+  test('cannot make every part parse a malformed order', () => {
+    const orders = [orderOfSteps(separateLines(200))];
+    let parseCount = 0;
+    const parts = new GroupParts(orders, divide(orders)!, {
+      terms: { spare: { fuel: 0n, bytes: 0 } },
+      callsOf: () => {
+        parseCount++;
+        return numberedLines(utf8('not JSON\n'));
+      },
+      openRows: () => null,
+    } as unknown as PartSource);
+    const request = parts.offer().next().value as PartsRequest;
+    for (const { open } of request.parts) hostOf().run(open());
+    expect([request.parts.length, parseCount]).toEqual([partCountMax, 1]);
   });
 
   test('cannot make the records longer than their limit', () => {
