@@ -12,7 +12,7 @@ import type { MessageNote } from '../../base/interfaces.ts';
 import { type OpenedProgram, type ProgramNote, transact } from './program.ts';
 import type { TaskResult, TransactTask } from './task.ts';
 
-/** `step` is called after each call, as a heartbeat. */
+/** `step` is called for each call and each record, as a heartbeat. */
 export type TransactHost = { readonly step: () => void; readonly digestOf: AnswerDigest };
 
 /** Yields when the host has to fetch rows. */
@@ -42,8 +42,12 @@ export function* runTransactTask(
   };
   if (task.kind === 'part')
     return { kind: 'transacted', result: yield* runPart(task, channel, call, digestOf), notes };
-  const merging: SequenceCall = (at, isScouting) =>
-    reusing(task.records?.[at] ?? noRecord, isScouting ? null : digestOf, call(at, isScouting));
+  const merging: SequenceCall = (at, isScouting) => {
+    const record = task.records?.[at] ?? noRecord;
+    // A record can replace the call, but its reads may still have to wait for rows.
+    if (record !== noRecord) step();
+    return reusing(record, isScouting ? null : digestOf, call(at, isScouting));
+  };
   const result = yield* runSequence(task, channel, merging, (at, detail) => {
     const note = notes[at];
     if (note) notes[at] = { ...note, source: note.source ? `${detail}; ${note.source}` : detail };
