@@ -38,13 +38,15 @@ export function recordsOf(outcome: PartOutcome): readonly string[] | null {
   return 'kind' in outcome ? null : outcome;
 }
 
-/** The parts share the group's view of the trie, which only one request at a time may extend. */
+/**
+ * The parts share the group's view of the trie, which only one request at a time may extend. Once a request has
+ * failed, so do all later ones, because each could take a whole timeout.
+ */
 function oneAtATime(answer: HostAnswer): HostAnswer {
-  let last: Promise<unknown> = Promise.resolve();
+  let last: Promise<TableReply> = Promise.resolve(undefined);
   return (request) => {
-    const reply = last.then(() => answer(request));
-    last = reply.catch(() => undefined);
-    return reply;
+    last = last.then(() => answer(request));
+    return last;
   };
 }
 

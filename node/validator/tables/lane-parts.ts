@@ -6,6 +6,7 @@ import type { Duty, Effect } from '../../../protocol/replica/effect.ts';
 import type { PartsReply, PartsRequest } from '../../../protocol/table/host.ts';
 import { partsOfLane } from '../../../protocol/table/parts/division.ts';
 import { piecesOfValue, recordsOfParts } from '../../../protocol/table/parts/lane-value.ts';
+import { LostSubtree } from '../../../protocol/table/trie/view.ts';
 import { abortable, runInSlices, withTimeout } from '../../base/async.ts';
 import {
   type PartsHost,
@@ -21,6 +22,8 @@ export type PartsCertified = Extract<Effect, { readonly kind: 'parts-certified' 
 
 /** A certificate takes a few messages, however short the parts are. */
 const waitMsMin = 100;
+/** Hints can leave a seat a single call, whose time says little about thousands of others. */
+const waitFactorMax = 8;
 /** Enough for the lanes of parts of all groups that a seat can run or have waiting. */
 const certificateCountMax = 256;
 
@@ -106,8 +109,8 @@ async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Prom
   try {
     const startMs = performance.now();
     await run(own);
-    const msPerCall = (performance.now() - startMs) / callsOf(own);
-    const waitMs = waitMsMin + msPerCall * callsOf(others);
+    const factor = Math.min(callsOf(others) / callsOf(own), waitFactorMax);
+    const waitMs = waitMsMin + factor * (performance.now() - startMs);
     const arrivals = Promise.all(awaited.map(({ arrival }) => arrival));
     await withTimeout(abortable(arrivals, signal), waitMs, () => undefined);
   } finally {
@@ -119,6 +122,13 @@ async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Prom
   return records;
 }
 
+/** A part can lack rows that the serial run never reads, so only that run decides whether to abstain. */
+function withoutParts(error: unknown): PartRecords {
+  if (error instanceof LostSubtree) return [];
+  if (error instanceof Abstention && error.reason === 'unavailable') return [];
+  throw error;
+}
+
 /** @throws Abstention */
 export async function answerSeatParts(
   request: PartsRequest,
@@ -127,7 +137,10 @@ export async function answerSeatParts(
   if (!request.isRequired) {
     const hasHelp = (host.duty.awaitedLanes ?? []).length > 0;
     const isSplit = hasHelp || splitsLocally(request, host);
-    return partsReply(request, isSplit ? await gatherRecords(request, host) : []);
+    return partsReply(
+      request,
+      isSplit ? await gatherRecords(request, host).catch(withoutParts) : [],
+    );
   }
   const outcomes = await runParts(request.parts, host);
   for (const outcome of outcomes) if ('kind' in outcome) throw new Abstention(outcome.class);

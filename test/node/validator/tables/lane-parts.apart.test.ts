@@ -1,6 +1,7 @@
 // Goal: a merging seat uses the records of another lane only with its certificate, and waits for them only briefly.
 // Method: parts that return their own number, a supply of pieces in memory, and a clock that the test advances.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Abstention } from '../../../../node/validator/runtime/lanes/supply.ts';
 import {
   answerSeatParts,
   PartCertificates,
@@ -12,6 +13,7 @@ import { dutyKey } from '../../../../protocol/replica/duty.ts';
 import type { PartsRequest } from '../../../../protocol/table/host.ts';
 
 const partMs = 1_000;
+const fetchMs = 5_000;
 const id = new Uint8Array(32);
 /** Of three lanes and six parts, lane 1 has the parts 1 and 4, and lane 2 the parts 0 and 3. */
 const pieces = { 1: utf8('theirs 1\ntheirs 4\n'), 2: utf8('theirs 0\ntheirs 3\n') };
@@ -20,7 +22,14 @@ let tableCount = 0;
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-function begin({ awaitedLanes = [1, 2], width = 1, isRequired = false, failing = -1 } = {}) {
+function begin({
+  awaitedLanes = [1, 2],
+  width = 1,
+  isRequired = false,
+  failing = -1,
+  theirCalls = 1,
+  lacksRows = false,
+} = {}) {
   const certificates = new PartCertificates();
   const stored = new Map<string, Uint8Array>();
   const stop = new AbortController();
@@ -28,14 +37,19 @@ function begin({ awaitedLanes = [1, 2], width = 1, isRequired = false, failing =
     table: new Uint8Array(32).fill(++tableCount),
     isRequired,
     parts: Array.from({ length: 6 }, (_, part) => ({
-      calls: 1,
+      calls: part % 3 === 2 ? 1 : theirCalls,
       open: () => ({ next: () => ({ done: true, value: part }) }),
     })),
   } as unknown as PartsRequest;
   const host = {
     width,
     readsRows: true,
-    transact: async (part: number) => {
+    answer: async () => {
+      await new Promise((resolve) => setTimeout(resolve, fetchMs));
+      throw new Abstention('unavailable');
+    },
+    transact: async (part: number, fetchRows: () => Promise<void>) => {
+      if (lacksRows) await fetchRows();
       await new Promise((resolve) => setTimeout(resolve, partMs));
       if (part === failing) return { kind: 'local', class: 'killed' };
       return { kind: 'transacted', result: { end: 'recorded', records: [`own ${part}`] } };
@@ -97,6 +111,20 @@ test.each([
     records: ['own 0', null, 'own 2', 'own 3', null, 'own 5'],
     ms: 4 * partMs,
   });
+});
+
+test('waits for a limited multiple of its own time, however few calls its parts have', async () => {
+  expect((await begin({ theirCalls: 1_000 }).answer()).ms).toBe((2 + 16) * partMs + 100);
+});
+
+test('gives up its parts after one fetch has failed, and abstains only in a lane of parts', async () => {
+  const setting = { awaitedLanes: [1], width: 4, lacksRows: true };
+  expect(await begin(setting).answer()).toEqual({ records: [], ms: fetchMs });
+  const startMs = Date.now();
+  await expect(begin({ ...setting, isRequired: true }).answer()).rejects.toMatchObject({
+    reason: 'unavailable',
+  });
+  expect(Date.now() - startMs).toBe(fetchMs);
 });
 
 test('runs late parts itself if it has several sandboxes', async () => {
