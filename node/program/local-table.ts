@@ -151,6 +151,7 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
       return answerParts(request, {
         width: sandbox.executor.width?.() ?? 1,
         readsRows: false,
+        signal: sandbox.signal,
         answer: (one) => reply(one, host),
         transact: (run, answer) => transactInSandbox(run, sandbox, answer),
       });

@@ -1,4 +1,5 @@
 /** Runs the parts of a group on this computer's sandboxes, and decides when that is worth it. */
+import { AssertionError } from '../../protocol/assert.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { recent } from '../../protocol/lru.ts';
 import type { GroupProfile } from '../../protocol/table/encoding/profile.ts';
@@ -27,6 +28,7 @@ export type PartsHost = {
   readonly width: number;
   /** Whether the sandboxes read the rows by themselves. */
   readonly readsRows: boolean;
+  readonly signal: AbortSignal;
   readonly answer: HostAnswer;
   /** @param answer - Replaces the host's own, to fetch the rows that are missing. */
   readonly transact: (run: PartRun, answer: HostAnswer) => Promise<TransactOutcome<TransactResult>>;
@@ -102,11 +104,19 @@ export function partsReply({ table }: PartsRequest, records: PartsReply['records
   return { records, noteProfile: (profile) => lastProfiles.set(hex(table), profile) };
 }
 
-/**
- * Answers an offer of parts with this computer's sandboxes alone.
- * @throws what the host throws
- */
+/** A part can fail to get rows that the serial run never reads, so only that run decides whether the group fails. */
+export function withoutParts(error: unknown, signal: AbortSignal): PartsReply['records'] {
+  signal.throwIfAborted();
+  if (error instanceof AssertionError) throw error;
+  return [];
+}
+
+/** Answers an offer of parts with this computer's sandboxes alone. */
 export async function answerParts(request: PartsRequest, host: PartsHost): Promise<PartsReply> {
-  const isSplit = splitsLocally(request, host);
-  return partsReply(request, isSplit ? (await runParts(request.parts, host)).map(recordsOf) : []);
+  if (!splitsLocally(request, host)) return partsReply(request, []);
+  const records = await runParts(request.parts, host).then(
+    (outcomes) => outcomes.map(recordsOf),
+    (error) => withoutParts(error, host.signal),
+  );
+  return partsReply(request, records);
 }

@@ -6,7 +6,6 @@ import type { Duty, Effect } from '../../../protocol/replica/effect.ts';
 import type { PartsReply, PartsRequest } from '../../../protocol/table/host.ts';
 import { partsOfLane } from '../../../protocol/table/parts/division.ts';
 import { piecesOfValue, recordsOfParts } from '../../../protocol/table/parts/lane-value.ts';
-import { LostSubtree } from '../../../protocol/table/trie/view.ts';
 import { abortable, runInSlices, withTimeout } from '../../base/async.ts';
 import {
   type PartsHost,
@@ -14,6 +13,7 @@ import {
   recordsOf,
   runParts,
   splitsLocally,
+  withoutParts,
 } from '../../program/parts-host.ts';
 import { Abstention } from '../runtime/lanes/supply.ts';
 import type { HeldTable, TableSupply } from './supply.ts';
@@ -52,7 +52,6 @@ export type SeatPartsHost = PartsHost & {
   readonly held: HeldTable;
   readonly supply: Pick<TableSupply, 'pages'>;
   readonly certificates: PartCertificates;
-  readonly signal: AbortSignal;
 };
 
 type PartRecords = (readonly string[] | null)[];
@@ -122,13 +121,6 @@ async function gatherRecords({ parts }: PartsRequest, host: SeatPartsHost): Prom
   return records;
 }
 
-/** A part can lack rows that the serial run never reads, so only that run decides whether to abstain. */
-function withoutParts(error: unknown): PartRecords {
-  if (error instanceof LostSubtree) return [];
-  if (error instanceof Abstention && error.reason === 'unavailable') return [];
-  throw error;
-}
-
 /** @throws Abstention */
 export async function answerSeatParts(
   request: PartsRequest,
@@ -136,11 +128,11 @@ export async function answerSeatParts(
 ): Promise<PartsReply> {
   if (!request.isRequired) {
     const hasHelp = (host.duty.awaitedLanes ?? []).length > 0;
-    const isSplit = hasHelp || splitsLocally(request, host);
-    return partsReply(
-      request,
-      isSplit ? await gatherRecords(request, host).catch(withoutParts) : [],
+    if (!hasHelp && !splitsLocally(request, host)) return partsReply(request, []);
+    const records = await gatherRecords(request, host).catch((error) =>
+      withoutParts(error, host.signal),
     );
+    return partsReply(request, records);
   }
   const outcomes = await runParts(request.parts, host);
   for (const outcome of outcomes) if ('kind' in outcome) throw new Abstention(outcome.class);

@@ -1,5 +1,5 @@
 // Goal: on real nodes, heavy groups run in parts: on other validators under rules 7, and on one's own sandboxes under
-// rules 6. False records of one validator are never used, and a rerun of the table needs no records of others.
+// rules 6. False records of one validator are never used.
 // Method: nodes with real disks and sandboxes. Each seat's executor notes what it runs, and one can forge records.
 import { beforeAll, expect, test } from 'vitest';
 import type { Executor } from '../../../node/base/interfaces.ts';
@@ -8,15 +8,9 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { linesOf } from '../../support/tables/model.ts';
 import { changeTableAt, createTableAt, recordAt, tablesAt } from '../../support/tables/owner.ts';
 import { seatsOf } from '../../support/tables/seats.ts';
-import { buildTableProgram } from '../../support/tables/transactions.ts';
+import { buildTableProgram, slowCounterSource } from '../../support/tables/transactions.ts';
 import { viewOf } from '../../support/tables/trie-model.ts';
 
-const source = `export function transact(rounds, db, { key }) {
-  let sum = 0;
-  for (let round = 0; round < rounds; round++) sum += round;
-  db.set(key, (db.get(key) ?? 0) + 1);
-  return sum;
-}`;
 const callCount = 48;
 const keys = Array.from({ length: callCount }, (_, at) => `k/${at}`);
 /** A part can be late on a busy computer, so a test writes until it has seen what it looks for. */
@@ -24,7 +18,7 @@ const groupCountMax = 30;
 
 let program: Uint8Array;
 beforeAll(async () => {
-  program = await buildTableProgram(source);
+  program = await buildTableProgram(slowCounterSource);
 }, 120_000);
 
 async function begin(version: number, seats: number, forger: number | null = null) {

@@ -57,6 +57,14 @@ export function transact(operations, db, { key, refuse, from, timeMs }) {
 }
 function spin() {}`;
 
+/** Adds 1 to the row of its key, after a loop of as many rounds as its message says. */
+export const slowCounterSource = `export function transact(rounds, db, { key }) {
+  let sum = 0;
+  for (let round = 0; round < rounds; round++) sum += round;
+  db.set(key, (db.get(key) ?? 0) + 1);
+  return sum;
+}`;
+
 export type Operation = readonly [verb: string, name: string, number: number];
 export type ScriptedLine = readonly [key: string, operations: readonly Operation[]];
 
