@@ -28,7 +28,13 @@ import {
   seatSetHash,
 } from '../ledger/genesis.ts';
 import { type Header, headerHash } from '../ledger/header.ts';
-import { featuresOfJob, type JobPlan, type JobRecord, recordCodec } from '../ledger/job-record.ts';
+import {
+  featuresOfJob,
+  hasPartLanes,
+  type JobPlan,
+  type JobRecord,
+  recordCodec,
+} from '../ledger/job-record.ts';
 import { stateKeys } from '../ledger/state.ts';
 import { verifyInclusion } from '../merkle/list.ts';
 import { verifyMapProof } from '../merkle/proof.ts';
@@ -281,11 +287,13 @@ export function checkRecord(
       'AUDIT_JOB_UNFINISHED',
       `the job is ${state}, but only settled and failed jobs have receipts`,
     );
+  // A group ends with its lane 0, whatever has become of its lanes of parts (PT11).
+  const deciding = hasPartLanes(record) ? lanes.slice(0, 1) : lanes;
   const whole =
     record.includedHeight >= 1 &&
     lanes.length === plan.lanes &&
-    ended === Math.max(...lanes.map(({ closed }) => closed ?? Number.POSITIVE_INFINITY)) &&
-    lanes.every(
+    ended === Math.max(...deciding.map(({ closed }) => closed ?? Number.POSITIVE_INFINITY)) &&
+    deciding.every(
       ({ outcome, claim, waves }) =>
         outcome === 'accepted' &&
         claim !== null &&
@@ -295,7 +303,7 @@ export function checkRecord(
     ended <= final.height;
   if (!whole)
     return wrong('AUDIT_RECORD', 'the job record does not show an accepted result for every lane');
-  const failed = lanes.some(({ claim }) => claim!.valueCid === null);
+  const failed = deciding.some(({ claim }) => claim!.valueCid === null);
   const [end, reason] = failed ? ['failed', 'JOB_ITEM_FAILED'] : ['settled', 'JOB_SETTLED'];
   if (state !== end || record.reason !== reason)
     return wrong(
@@ -303,7 +311,7 @@ export function checkRecord(
       `the job record says that the job ${state}, which is inconsistent with its lanes (${end}) or its reason code`,
     );
   mark('V19');
-  const fuel = lanes.reduce((sum, { claim }) => sum + claim!.mapFuel, 0n);
+  const fuel = deciding.reduce((sum, { claim }) => sum + claim!.mapFuel, 0n);
   const because =
     `the finalized state shows that job ${short(id)} ${state} at height ${ended}; running ` +
     `its items${record.fuelFold ? ' and combining their results' : ''} once took ${fuel} ` +

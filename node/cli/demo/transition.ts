@@ -5,11 +5,12 @@ import type { TransitionStep } from '../../api-schema/lane-views.ts';
 import { buildExample } from '../../authoring/load-program.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import type { TransitionSplit } from '../../client/split/shapes.ts';
+import { partsOf } from '../../client/split/shapes.ts';
 import { transitionSplit } from '../../client/split/transition.ts';
 import { openSession, tableAccountOf } from '../../client/tables/tables.ts';
 import type { Context } from '../frame/command.ts';
 import type { JobConnection } from '../job/embedded-network.ts';
-import { partsOf, validatorsOf } from '../table/split-lines.ts';
+import { validatorsOf } from '../table/split-lines.ts';
 import { expectEqual, verifyOffline } from './check.ts';
 
 /** Enough rows and messages for more parts than there are lanes (Z12). */

@@ -4,7 +4,7 @@ import { counted, plainText, shellWord, withoutControls } from '../../base/text.
 import type { TableSession } from '../../client/tables/session.ts';
 import { writerParts } from '../../client/tables/tables.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
-import { batchName } from '../../client/tables/write/tickets.ts';
+import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.ts';
 import { openWriter } from '../../client/tables/writer/writer.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import { buildIndexes, importRows, runBulkOperation } from '../../client/typed/bulk-calls.ts';
@@ -83,7 +83,7 @@ async function callName({
 }
 
 async function callTransaction(call: OperationCall) {
-  const { context, access, operation, input, id, createdMs } = call;
+  const { context, operation, input, id, createdMs } = call;
   const folder = await ticketsOf(context, call.dataDir);
   if (id === undefined) return callWithTicket(call, folder);
   const earlier = (await folder.isEmpty())
@@ -98,36 +98,44 @@ async function callTransaction(call: OperationCall) {
   context.output.repeating(
     () => 'With the same --id and --created-ms, a repeat of this command cannot be applied twice.',
   );
-  const outcome = await attemptTransaction(access, operation, input, { id, createdMs: createdMs! });
+  const { send, sent } = callSender(call);
+  const once = { id, createdMs: createdMs! };
+  const outcome = await attemptTransaction({ send }, operation, input, once);
   if (outcome.repeated)
     context.output.note('this id was already applied, so this is its earlier reply');
-  printOutcome(call, outcome);
+  await printOutcome(call, outcome, sent.batch);
+}
+
+/** Sends a call as the typed client does, and keeps the batch that has carried it. */
+function callSender(
+  { context, session, address, fuel }: OperationCall,
+  tickets?: TicketKeeper,
+): Pick<TableAccess, 'send'> & { readonly sent: { batch?: AppliedBatch } } {
+  const parts = writerParts(session, address, { entry: 'transact', fuel });
+  const sent: { batch?: AppliedBatch } = {};
+  const writer = openWriter({
+    ...parts,
+    apply: async (bytes, count, options) => {
+      sent.batch = await parts.apply(bytes, count, { ...options, tickets });
+      if (tickets !== undefined) context.output.writing(true);
+      return sent.batch;
+    },
+  });
+  const prove = () => Promise.reject(new Error('the command proves no outcome'));
+  return { send: async (line) => ({ ...(await writer.send(line)), prove }), sent };
 }
 
 /** A ticket protects the call, because an id would limit the length of its reply. */
 async function callWithTicket(call: OperationCall, folder: TicketFolder) {
-  const { context, session, address, operation, input, fuel } = call;
+  const { context, operation, input } = call;
   const tickets = folder.ofCall(await callName(call));
   const ticket = superviseTicket(folder, context, true);
-  const parts = writerParts(session, address, { entry: 'transact', fuel });
-  let repeated = false;
-  const writer = openWriter({
-    ...parts,
-    apply: async (bytes, count, options) => {
-      const applied = await parts.apply(bytes, count, { ...options, tickets });
-      context.output.writing(true);
-      repeated = applied.resumed;
-      return applied;
-    },
-  });
-  const send: TableAccess['send'] = async (line) => ({
-    ...(await writer.send(line)),
-    prove: () => Promise.reject(new Error('the command proves no outcome')),
-  });
+  const { send, sent } = callSender(call, tickets);
   try {
     const outcome = await attemptTransaction({ send }, operation, input);
+    const repeated = sent.batch?.resumed ?? false;
     if (repeated) context.output.warn(outcome.ok ? resumedWarning : resumedRefusalWarning);
-    printOutcome(call, { ...outcome, repeated });
+    await printOutcome(call, { ...outcome, repeated }, sent.batch);
     ticket.state = 'decided';
   } catch (error) {
     if (hadNoEffect(error, folder)) ticket.state = 'decided';
@@ -135,11 +143,13 @@ async function callWithTicket(call: OperationCall, folder: TicketFolder) {
   }
 }
 
-function printOutcome(
-  { context, operation }: OperationCall,
-  { prove: _, ...outcome }: OperationOutcome,
-): void {
+async function printOutcome(
+  { context, session, address, operation }: OperationCall,
+  { prove: _, ...ended }: OperationOutcome,
+  batch: AppliedBatch | undefined,
+): Promise<void> {
   const { output } = context;
+  const outcome = { ...ended, ...(await showSplit(context, session, address, batch?.number)) };
   if (!outcome.ok) {
     if (output.json) output.result(outcome, '');
     throw new RefusalError(operation, { ...outcome, reason: withoutControls(outcome.reason) });

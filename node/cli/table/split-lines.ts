@@ -1,16 +1,22 @@
 /** Prints how a transition was split among validators, as a table with one line for each lane. */
-import { laneSubtasks } from '../../../protocol/job/split.ts';
 import type { DrawnStatus } from '../../api-schema/lane-views.ts';
 import { plainText } from '../../base/text.ts';
 import {
+  conflictsText,
   groupText,
+  isSplitGroup,
+  isUncertified,
   type JobSplit,
   partName,
+  partsOf,
   type SplitLane,
   shortResult,
+  shownLanes,
   type TransitionSplit,
+  uncertifiedText,
 } from '../../client/split/shapes.ts';
 import type { TableSession } from '../../client/tables/session.ts';
+import { quoted } from '../../verifier/tables/error.ts';
 import type { Context } from '../frame/command.ts';
 import { table } from '../frame/output.ts';
 
@@ -36,15 +42,28 @@ export function validatorsOf(
   return [...new Set(matching.map(({ validator }) => validator))];
 }
 
-/** Empty for a step that is not divided. */
-export function partsOf({ step, parts, lanes }: JobSplit, lane: number): readonly number[] {
-  return step === 'run' ? laneSubtasks(parts, lanes.length, lane) : [];
+function stepText(job: JobSplit, lane: number): string {
+  const inGroup = lane === 0 ? 'run, merge' : 'run';
+  const step = isSplitGroup(job) ? inGroup : (job.step ?? 'job');
+  return `${step}${job.verified ? '' : ` (${job.state}, not verified)`}`;
 }
 
-function partsText(parts: readonly number[]): string {
+function resultText(job: JobSplit, lane: number): string {
+  const { result } = job.lanes[lane]!;
+  if (result !== null) return shortResult(result);
+  return isUncertified(job, lane) ? uncertifiedText : 'none';
+}
+
+function groupLines(job: JobSplit): readonly string[] {
+  if (job.step !== 'group') return [];
+  return [groupText(job), ...(job.profile ? [conflictsText(job.profile, quoted)] : [])];
+}
+
+function partsText(job: JobSplit, lane: number): string {
+  const parts = partsOf(job, lane);
   if (parts.length > namedPartCountMax)
     return `${parts.slice(0, 2).map(partName).join(', ')} and ${parts.length - 2} more`;
-  return parts.map(partName).join(', ') || 'all';
+  return parts.map(partName).join(', ') || (isSplitGroup(job) ? 'some' : 'all');
 }
 
 export function splitLines({
@@ -65,19 +84,22 @@ export function splitLines({
     ...columns.map(([name]) => name),
   ];
   const rows = jobs.flatMap((job) => {
-    const step = `${job.step ?? 'job'}${job.verified ? '' : ` (${job.state}, not verified)`}`;
-    if (job.lanes.length === 0) return [[step]];
-    return job.lanes.map((lane, number) => [
-      step,
-      partsText(partsOf(job, number)),
-      validatorsOf(lane).join(', '),
-      lane.result === null ? 'none' : shortResult(lane.result),
-      ...columns.map(([, statuses]) => validatorsOf(lane, statuses).join(', ') || '-'),
-    ]);
+    if (job.lanes.length === 0) return [[stepText(job, 0)]];
+    return shownLanes(job).map((lane) => {
+      const validators = (statuses?: readonly DrawnStatus[]): string =>
+        validatorsOf(job.lanes[lane]!, statuses).join(', ') || '-';
+      return [
+        stepText(job, lane),
+        partsText(job, lane),
+        validators(),
+        resultText(job, lane),
+        ...columns.map(([, statuses]) => validators(statuses)),
+      ];
+    });
   });
   const inner = [
     ...(rows.length === 0 ? [] : table([header, ...rows]).split('\n')),
-    ...(jobs[0]?.step === 'group' ? [groupText] : []),
+    ...jobs.flatMap(groupLines),
     ...(caveat === null ? [] : [caveat]),
   ];
   return [

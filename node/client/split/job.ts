@@ -1,11 +1,13 @@
 /** Finds out which validators computed the parts of one job. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { claimName } from '../../../protocol/job/statement.ts';
 import {
   checkLaneProof,
   laneProofCodec,
   type ProvedLanes,
 } from '../../../protocol/receipt/job/lane-proof.ts';
+import { groupResultCodec } from '../../../protocol/table/encoding/orders.ts';
 import { stepOfTask } from '../../api-schema/lane-views.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cidView } from '../../api-schema/table-views.ts';
@@ -14,7 +16,7 @@ import { download } from '../http/json-request.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { transportOf } from '../http/transport.ts';
 import type { ReadSession } from '../tables/session.ts';
-import type { JobSplit } from './shapes.ts';
+import type { CallConflicts, JobSplit } from './shapes.ts';
 
 /** @throws TableError with the code of the check that the node's proof has failed */
 export async function provedLanes(
@@ -43,6 +45,7 @@ export async function provedLanes(
 }
 
 export function verifiedSplit(id: string, { record, seats, lanes, task }: ProvedLanes): JobSplit {
+  const profile = task?.kind === 'group' ? profileOf(lanes[0]!) : null;
   return {
     job: id,
     step: task && stepOfTask(task),
@@ -51,7 +54,7 @@ export function verifiedSplit(id: string, { record, seats, lanes, task }: Proved
     parts: record.subtasks,
     lanes: lanes.map(({ closed, seats: drawn, log }) => {
       const names = signedNames(log);
-      const { valueCid } = closed.claim!;
+      const valueCid = closed.claim?.valueCid ?? null;
       return {
         result: valueCid && cidView(valueCid),
         drawn: drawn.map(({ seat, wave, verdict }) => ({
@@ -62,7 +65,19 @@ export function verifiedSplit(id: string, { record, seats, lanes, task }: Proved
         })),
       };
     }),
+    ...(profile && { profile }),
   };
+}
+
+/** A valid certificate contains the value that its votes are for. */
+function profileOf({ log }: ProvedLanes['lanes'][number]): CallConflicts | null {
+  const statement = log[0]?.signed.statement;
+  if (statement?.kind !== 'certify' || statement.result.kind !== 'claim') return null;
+  const { value } = statement.result;
+  const profile = value && tryDecode(groupResultCodec, value)?.profile;
+  if (!profile) return null;
+  const { calls, conflicts, keys } = profile;
+  return { calls, conflicts, keys };
 }
 
 /** The hash of the result that each validator signed, by seat and wave. */

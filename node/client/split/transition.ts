@@ -3,7 +3,7 @@
  *
  * A bulk batch is a sequence of jobs: a *split* sorts its messages into parts, a *run* computes the parts
  * on several lanes, and a *merge* combines their results. Each further round adds a run and a merge. A
- * *group* of small writes is one job on one lane.
+ * *group* of small writes is one job. From rules 7, it can have further lanes, which run its parts.
  *
  * The node lists the jobs, and `job.ts` verifies the lanes of each. A job belongs to the transition if its
  * proved task names the table, and if it was ordered while the transition ran, because a table runs one
@@ -11,18 +11,27 @@
  */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
+import { divide } from '../../../protocol/table/parts/division.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { confidenceSentences } from '../../verifier/confidence.ts';
-import { ApiError } from '../http/error.ts';
+import { ApiError, nullIfFailed } from '../http/error.ts';
 import { call } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
 import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
 import type { ReadSession } from '../tables/session.ts';
 import { provedLanes, verifiedSplit } from './job.ts';
-import { hasLaneProof, type JobSplit, reportedSplit, type TransitionSplit } from './shapes.ts';
+import {
+  hasLaneProof,
+  isSplitGroup,
+  type JobSplit,
+  reportedSplit,
+  type TransitionSplit,
+} from './shapes.ts';
 
 const caveats = {
   pruned: 'This node lacks the blocks of this transition. It has pruned them, or it joined later.',
@@ -89,9 +98,23 @@ async function jobsOf(
     if (!isOfTable || !isDuring) throw wrongAnswer('a job of another transition');
     if (height <= previousHeight) throw wrongAnswer('jobs that are repeated or out of order');
     previousHeight = height;
-    jobs.push(verifiedSplit(id, proved));
+    const job = verifiedSplit(id, proved);
+    jobs.push(isSplitGroup(job) ? { ...job, ...(await partsInLog(session, table, record)) } : job);
   }
   return { jobs, caveat: caveatOf(record, jobs, listed.historyStart) };
+}
+
+/** The parts follow from the group's orders. A node can delete their log before the blocks of the lanes. */
+async function partsInLog(
+  { ask, signal }: ReadSession,
+  table: Uint8Array,
+  { number, batch }: TransitionRecord,
+): Promise<Pick<JobSplit, 'groupParts'>> {
+  const bytes = batch && (await ask.batch(table, number, batch.bytes).catch(nullIfFailed(signal)));
+  if (batch === null || bytes === null) return {};
+  if (!sameBytes(blobCid(bytes), batch.cid)) throw wrongAnswer('the log of another group');
+  const division = divide(groupLogCodec.decode(bytes).orders);
+  return division === null ? {} : { groupParts: division.sizes.length };
 }
 
 function caveatOf(

@@ -3,13 +3,18 @@ import { useState } from 'preact/hooks';
 import type { DrawnStatus } from '../../../node/api-schema/lane-views.ts';
 import {
   type DrawnValidator,
+  isSplitGroup,
+  isUncertified,
   type JobSplit,
   partName,
+  partsOf,
+  shownLanes,
+  uncertifiedText,
+  conflictsText,
   type SplitLane,
   shortResult,
 } from '../../../node/client/split/shapes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
-import { laneSubtasks } from '../../../protocol/job/split.ts';
 import { nameText, useAccountName } from '../parts.tsx';
 
 /** Further lanes are shown on request, and further parts of a lane are only counted. */
@@ -30,7 +35,8 @@ const statusTexts: Readonly<Record<DrawnStatus, string>> = {
   abstaining: 'declined',
 };
 
-export function Lanes({ job: { lanes, parts, step, state } }: { readonly job: JobSplit }) {
+export function Lanes({ job }: { readonly job: JobSplit }) {
+  const { lanes, step, state, profile } = job;
   const [limit, setLimit] = useState(shownLaneCount);
   if (lanes.length === 0)
     return (
@@ -38,14 +44,15 @@ export function Lanes({ job: { lanes, parts, step, state } }: { readonly job: Jo
         {state === 'ordered' ? 'Validators are being drawn.' : 'The job ended without a result.'}
       </p>
     );
-  const isDivided = step === 'run' || step === null;
+  const isDivided = step === 'run' || step === null || isSplitGroup(job);
   return (
     <>
       <ul class={lanes.length > 1 ? 'lanes several' : 'lanes'}>
-        {lanes.slice(0, limit).map((lane, number) => (
-          <li key={number} class={lane.result === null ? 'lane' : 'lane accepted'}>
-            {isDivided && <Parts lane={number} parts={laneSubtasks(parts, lanes.length, number)} />}
-            <Signers lane={lane} />
+        {shownLanes(job).slice(0, limit).map((number) => (
+          <li key={number} class={lanes[number]!.result === null ? 'lane' : 'lane accepted'}>
+            {isDivided && <Parts job={job} lane={number} />}
+            <Signers lane={lanes[number]!} />
+            {isUncertified(job, number) && <span class="hint">{uncertifiedText}</span>}
           </li>
         ))}
       </ul>
@@ -54,14 +61,18 @@ export function Lanes({ job: { lanes, parts, step, state } }: { readonly job: Jo
           Show all {howMany(lanes.length, 'lane')}
         </button>
       )}
+      {profile && <p class="hint">{conflictsText(profile, (key) => `“${nameText(key)}”`)}</p>}
     </>
   );
 }
 
-function Parts({ lane, parts }: { readonly lane: number; readonly parts: readonly number[] }) {
+function Parts({ job, lane }: { readonly job: JobSplit; readonly lane: number }) {
+  const parts = partsOf(job, lane);
+  const count = parts.length === 0 ? 'some parts' : howMany(parts.length, 'part');
+  const merges = isSplitGroup(job) && lane === 0;
   return (
     <div class="lane-parts">
-      <strong>Lane {lane}</strong> <span class="hint">{howMany(parts.length, 'part')}</span>
+      <strong>Lane {lane}</strong> <span class="hint">{merges ? `${count}, and the merge` : count}</span>
       <div class="chips" aria-hidden="true">
         {parts.slice(0, shownPartCount).map((part) => (
           <span key={part} class="part">

@@ -30,7 +30,7 @@ const stepTexts: Readonly<Record<TransitionStep, readonly [name: string, meaning
   split: ['Split', 'Sorts the messages into parts.'],
   run: ['Run', 'The parts share no row, so lanes compute them independently.'],
   merge: ['Merge', 'Combines the parts’ results.'],
-  group: ['Run', groupText],
+  group: ['Run', ''],
 };
 
 const NodesWord = () => <span class="badge">The node’s word</span>;
@@ -67,7 +67,8 @@ function Root({ name, root }: { readonly name: string; readonly root: string }) 
 function Steps({ jobs }: { readonly jobs: readonly JobSplit[] }) {
   const runs = jobs.filter(({ step }) => step === 'run');
   return jobs.map((job) => {
-    const [name, meaning] = job.step === null ? ['Job', ''] : stepTexts[job.step];
+    const [name, text] = job.step === null ? ['Job', ''] : stepTexts[job.step];
+    const meaning = job.step === 'group' ? groupText(job) : text;
     const round = runs.indexOf(job) + 1;
     const link = (
       <a href={links.job(job.job)}>

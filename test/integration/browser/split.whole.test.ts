@@ -168,7 +168,7 @@ test('the commands print the split with -v, and a bad proof does not hide a writ
   );
   writeFileSync(`${network.scratch}/one.jsonl`, '{"key":"a1","message":{"to":"a2","cents":1}}');
   const apply = `apply bank ${network.scratch}/one.jsonl -v`;
-  expect((await run(apply)).err).toMatch(/group +all.*one after another on one lane/s);
+  expect((await run(apply)).err).toMatch(/group +all.*ran on one lane/s);
   lies = inventedSigner;
   expect(await run(apply)).toMatchObject({
     exitCode: 0,
@@ -243,7 +243,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
 
   test('a group is one lane', async () => {
     await open(links.version(address, 3));
-    await shows(/Verified.*one after another on one lane/s);
+    await shows(/Verified.*ran on one lane/s);
     expect(await card().locator('.lane').count()).toBe(1);
   });
 

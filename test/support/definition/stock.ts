@@ -18,5 +18,11 @@ export default defineTable(data, {
   ask: data.signed(Delivery, (_, { warehouse }) => warehouse, {
     hint: ({ warehouse }) => warehouse,
   }),
+  /** Uses enough fuel for a few dozen calls to make a heavy group. */
+  count: data.transaction(v.string(), ({ db }, shelf) => {
+    let sum = db.stock.get(shelf) ?? 0;
+    for (let item = 0; item < 50_000; item++) sum = (sum + item) % 1_009;
+    db.stock.set(shelf, sum);
+  }),
   ping: data.transaction(() => 'pong'),
 });
