@@ -1,10 +1,11 @@
 // Goal: the tutorials and the guide to applications work as they are written, and `table call` handles
 // retries and mistakes.
 // Method: follow the pages in one terminal, and then call the table that they have created.
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
+import { startDev } from '../support/cli/dev-process.ts';
 import { followWithEdits } from '../support/manual/edits.ts';
 import { blocksOf, codeBlock, devFlags } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
@@ -34,22 +35,29 @@ test('a first transaction is applied, and a second is refused', async () => {
   expect(await terminal.follow(tutorial)).toBe(9);
 });
 
-test('a bulk operation is split as the tutorial shows, and its receipt is verified', async () => {
+test('payments and a bulk operation are split as the tutorial shows, and the receipt is verified', async () => {
+  const page = 'docs/start/split-a-transition.md';
+  const [, flags, port] = /(.*) --api-port (\d+)/.exec(devFlags(page))!;
+  const second = await startDev(flags!, { place: terminal.place });
+  onTestFinished(async () => void (await second.stop()));
+  terminal.adapt = (text) => text.replace(`http://127.0.0.1:${port}`, second.api);
   // Hashes and draws differ between runs, and a slow validator adds a column.
   const stable = (text: string): string[] =>
     text.split('\n').flatMap((line) => {
-      const step = /^ {2}(split|run|merge) +(all|[A-Z](, [A-Z])*) /.exec(line);
+      const step = /^ {2}(split|run|merge|run, merge) +(all|[A-Z](, [A-Z])*( and \d+ more)?) /.exec(
+        line,
+      );
       return step ? [`${step[1]} ${step[2]}`] : [line.replace(/bafk\w+| {2}step .*/, '…')];
     });
   let count = 0;
-  for (const { language, text } of blocksOf('docs/start/split-a-transition.md')) {
+  for (const { language, text } of blocksOf(page)) {
     if (language === 'sh') await terminal.paste(text);
     if (language !== 'text') continue;
     const { printed } = terminal.history.at(-1)!;
     expect(stable(printed), printed).toEqual(expect.arrayContaining(stable(text)));
     count++;
   }
-  expect(count).toBe(2);
+  expect(count).toBe(3);
 });
 
 test('a row and a job are verified, but not with a changed input', async () => {

@@ -75,8 +75,8 @@ export const largeOrderField = { fuelMax: bigUint(largeOrderLimits.fuel, 1n) };
 /** Makes each line of a large order a transaction. Without it, the lines go to the program's `step`. */
 export const entryField = { entry: oneOf(['transact']) };
 /**
- * One byte for each transaction. Those with equal bytes share a part of their group. A 0 is no hint, and neither
- * have the lines beyond the end of the string.
+ * One byte for each transaction. Those with equal bytes share a part of their group. A line has no hint if its byte is 0,
+ * or lies beyond the end of the string.
  */
 export const hintsField = { hints: bytesUpTo(largeOrderLimits.messages, 1) };
 const smallOrderFields = { writer: addressShape, ...orderFields };

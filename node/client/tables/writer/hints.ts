@@ -3,7 +3,7 @@
 const noHint = 0;
 const hintCount = 255;
 
-/** Any value but a string or a number is no hint. Up to 255 consecutive integers get different bytes. */
+/** Only a string or a number counts. Up to 255 consecutive positive integers get different bytes. */
 export function hintByte(hint: unknown): number {
   if (typeof hint !== 'string' && typeof hint !== 'number') return noHint;
   const number = Number.isSafeInteger(hint) ? Math.abs(hint as number) : fnv1a(`${hint}`);
