@@ -25,6 +25,7 @@ import type {
   DefinitionOptions,
   IndexFunctions,
   OperationKind,
+  OperationOptions,
   QueryContext,
   RowRemoval,
   SchemaInput,
@@ -34,23 +35,22 @@ import type {
   TableDefinition,
   TableOperation,
   TransactionContext,
-  TransactionOptions,
   WithData,
 } from './types.ts';
 
 type OptionalSchema = StandardSchema | undefined;
 
-type CallOptions<Kind, Input> = Kind extends 'query' ? [] : [options?: TransactionOptions<Input>];
+type OptionsArgument<Kind, Input> = Kind extends 'query' ? [] : [options?: OperationOptions<Input>];
 
 type CallBuilder<Kind, Context> = {
   <Reply>(
     run: (context: Context) => Reply,
-    ...options: CallOptions<Kind, undefined>
+    ...options: OptionsArgument<Kind, undefined>
   ): TableOperation<Kind, undefined, NoInfer<Reply>>;
   <S extends StandardSchema, Reply>(
     input: S,
     run: (context: Context, input: SchemaOutput<S>) => Reply,
-    ...options: CallOptions<Kind, NoInfer<SchemaInput<S>>>
+    ...options: OptionsArgument<Kind, NoInfer<SchemaInput<S>>>
   ): TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>>;
 };
 
@@ -137,7 +137,7 @@ function checkData(data: DataDeclaration): void {
 function callOf(kind: OperationKind, ...given: unknown[]): TableOperation {
   const hasOptions =
     kind !== 'query' && typeof given.at(-2) === 'function' && isRecord(given.at(-1));
-  const options = (hasOptions ? given.pop() : {}) as TransactionOptions<unknown>;
+  const options = (hasOptions ? given.pop() : {}) as OperationOptions<unknown>;
   const run = given.pop();
   demand(
     typeof run === 'function' && given.length <= 1,

@@ -197,7 +197,7 @@ export type BulkContext<T extends WithData, Row> = BulkCaller<T> &
 export type OperationKind = 'transaction' | 'signed' | 'query' | 'bulk' | 'import';
 
 /** The last argument of `data.transaction` and `data.signed`. */
-export type TransactionOptions<Input> = {
+export type OperationOptions<Input> = {
   /**
    * Names what calls have in common, such as their warehouse, so that they run in the same part of a group.
    * The client calls it with a copy of the input, before the schema has checked it. It never changes a result.
