@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 import { tuneHeap } from '../node/base/heap.ts';
 import { type Benchmark, type Figures, fullEffort, quickEffort } from './support/benchmark.ts';
 import { describeHost, type Host, load, watchOthers } from './support/host.ts';
-import { formatTable } from './support/markdown-table.ts';
+import { formatGrid, formatTable } from './support/markdown-table.ts';
 
 /** Loaded one by one: what one benchmark needs is not in memory while another one runs. */
 const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
@@ -52,6 +52,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   quiet: async () => (await import('./tables/quiet.ts')).quiet,
   faults: async () => (await import('./tables/faults.ts')).faultyValidator,
   transactions: async () => (await import('./tables/transactions.ts')).transactions,
+  parts: async () => (await import('./tables/parts/parts.ts')).parts,
   quietRules: async () => (await import('./tables/quiet-rules.ts')).quietRules,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,
@@ -175,8 +176,12 @@ function loadText(result: Result): string {
   return `The run took ${result.seconds} s, and other processes used ${result.others} processors${advice}.`;
 }
 
+function tablesText({ rows, grid }: Figures): string {
+  return formatTable(rows) + (grid === undefined ? '' : `\n\n${formatGrid(grid)}`);
+}
+
 function resultText(result: Result): string {
-  return `### ${result.name}\n\n${result.question} ${loadText(result)}\n\n${formatTable(result.rows)}`;
+  return `### ${result.name}\n\n${result.question} ${loadText(result)}\n\n${tablesText(result)}`;
 }
 
 /** Replaces the figures of those benchmarks for which a page has a place, and their charts. */
@@ -190,7 +195,7 @@ function writePages({ machine, startedAt, quick, results }: Report): void {
       console.log(`No page has a place for the figures of ${name}.`);
       continue;
     }
-    const table = formatTable(rows.filter(({ isDetail }) => !isDetail));
+    const table = tablesText({ ...result, rows: rows.filter(({ isDetail }) => !isDetail) });
     const figures = `\n\n${table}\n\n${taken}${isBusy(result) ? ` ${loadText(result)}` : ''}\n\n`;
     writeFileSync(
       page,

@@ -28,8 +28,16 @@ export type Row = {
   readonly isDetail?: boolean;
 };
 
-/** Rows, and an SVG chart that `--readme` saves under the name of the benchmark. */
-export type Figures = { readonly rows: readonly Row[]; readonly chart?: string };
+/** The cells of a table, line by line. The first line is the header. */
+export type Grid = readonly (readonly string[])[];
+
+export type Figures = {
+  readonly rows: readonly Row[];
+  /** An SVG chart that `--readme` saves under the name of the benchmark. */
+  readonly chart?: string;
+  /** A second table, for figures that depend on two quantities. */
+  readonly grid?: Grid;
+};
 
 /** How much of a full run is wanted. */
 export type Effort = {

@@ -1,5 +1,5 @@
 /** Write rows as a Markdown table that is also readable as it stands. */
-import type { Row, Spread } from './benchmark.ts';
+import type { Grid, Row, Spread } from './benchmark.ts';
 
 /** Four significant digits, and no more than make sense to a person. */
 export function formatNumber(value: number): string {
@@ -33,7 +33,10 @@ export function formatTable(rows: readonly Row[]): string {
     note ?? '',
   ]);
   const used = head.map((_, at) => lines.some((line) => line[at] !== ''));
-  const all = [head, ...lines].map((line) => line.filter((_, at) => used[at]));
+  return formatGrid([head, ...lines].map((line) => line.filter((_, at) => used[at])));
+}
+
+export function formatGrid(all: Grid): string {
   const widths = all[0]!.map((_, at) => Math.max(...all.map((line) => line[at]!.length)));
   const show = (line: readonly string[]): string =>
     `| ${line.map((cell, at) => cell.padEnd(widths[at]!)).join(' | ')} |`;

@@ -168,6 +168,25 @@ export function childrenCpu(pid: number = process.pid): {
   return { allMs: ticks * tickMs, directMs: directTicks * tickMs };
 }
 
+/** The processes below one that its main thread has started. It reads much less than `childrenCpu`. */
+export function processesBelow(pid: number): number[] {
+  let text: string;
+  try {
+    text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8');
+  } catch {
+    return []; // It has ended.
+  }
+  const children = text.split(' ').filter(Boolean).map(Number);
+  return [...children, ...children.flatMap(processesBelow)];
+}
+
+/** The processor time of the processes below this one, for a caller that asks often. */
+export function cpuBelowMs(): number {
+  const stats = processesBelow(process.pid).flatMap((pid) => statOf(`${pid}`) ?? []);
+  const ticks = stats.reduce((sum, one) => sum + one.ticks + one.waitedTicks, 0);
+  return tickMs * (ticks + statOf('self')!.waitedTicks);
+}
+
 function statOf(pid: string): {
   readonly pid: number;
   readonly parent: number;

@@ -1,4 +1,4 @@
-/** Four validator processes of a checkout, which builds definitions and calls them with its own tools. */
+/** The validator processes of a checkout, which builds definitions and calls them with its own tools. */
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { TableDefinition } from '../../node/definition/types.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
@@ -19,22 +19,22 @@ const keys = nativeKeys(devAccountSeed(0));
 export async function openDefinitionSite(
   versions: SiteVersions,
   cleanup: (() => unknown)[],
+  { count, preload }: { readonly count?: number; readonly preload?: URL } = {},
 ): Promise<DefinitionSite> {
   const { root, rules } = versions;
-  const { urls, stop } = await startValidators(root, rules);
+  const { urls, stop } = await startValidators(root, rules, count, preload);
   cleanup.push(stop);
   return { ...versions, ...(await openAccounts({ root, urls, owner: keys })), url: urls[0]! };
 }
 
-/** Returns the owner's typed client. @param folder - Has the definition's `program.ts`. */
-export async function createDefinitionTable<T extends TableDefinition>(
-  { root, runtime, owner, url }: DefinitionSite,
+/** @param folder - Has the definition's `program.ts`. */
+export async function buildDefinition(
+  { root, runtime }: Pick<SiteVersions, 'root' | 'runtime'>,
   name: string,
   folder: string,
-  definition: T,
-) {
+): Promise<Uint8Array> {
   const { buildProgram } = await importFrom(root, 'node/authoring/build.ts');
-  const program = await buildProgram({
+  return buildProgram({
     name,
     version: '1',
     language: 'ts',
@@ -45,7 +45,20 @@ export async function createDefinitionTable<T extends TableDefinition>(
     isOwn: true,
     isTable: true,
   });
+}
+
+/** Returns the owner's typed client. */
+export async function createDefinitionTable<T extends TableDefinition>(
+  site: DefinitionSite,
+  name: string,
+  folder: string,
+  definition: T,
+  fuel?: bigint,
+) {
+  const { root, owner, url } = site;
+  const program = await buildDefinition(site, name, folder);
   const { address } = await owner.create(name, { program, separator: '/' });
   const { createClient, openTable } = await clientEntryOf(root);
-  return openTable(definition, { node: createClient({ url }), trust: 'dev', table: address, keys });
+  const node = createClient({ url });
+  return openTable(definition, { node, trust: 'dev', table: address, keys, ...(fuel && { fuel }) });
 }

@@ -4,28 +4,19 @@
  *
  * Each part starts its own networks, which get the same calls and the same warm-up, and then take turns.
  */
-import { randomUUID } from 'node:crypto';
-import { join, resolve } from 'node:path';
-import template from '../../programs/templates/table/source/program.ts';
+import { resolve } from 'node:path';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import { rateOf } from '../network/load.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
 import { importFrom } from '../support/import-from.ts';
-import {
-  createDefinitionTable,
-  type DefinitionSite,
-  openDefinitionSite,
-  type SiteVersions,
-} from './definition-site.ts';
+import { runSections } from '../support/sections.ts';
+import { type DefinitionSite, openDefinitionSite, type SiteVersions } from './definition-site.ts';
 import { alternate, paymentsAgainstBlocks, roundMs } from './large-tables.ts';
 import { withCleanup } from './mirror.ts';
 import { createSigners, openSigned, signedSource } from './signed-tables.ts';
+import { openPayments, paymentFlight } from './template-payments.ts';
 import { tpccRows } from './tpcc/tpcc.ts';
-import { openingCents, partiesOf } from './writer-tables.ts';
 
-const accountCount = 10_000;
-const branchCount = 100;
-const paymentFlight = 4_096;
 /** Requests are signed beforehand, so a run has a fixed number for each second of `BENCH_ROUND_MS`. */
 const signedKinds = {
   ed25519: { what: 'transfers signed with Ed25519', perSecond: 1_024 },
@@ -59,37 +50,12 @@ function signedRows(kind: keyof typeof signedKinds): SiteRows {
 }
 
 async function openTemplate(site: DefinitionSite) {
-  const folder = join(site.root, 'programs/templates/table/source');
-  const table = await createDefinitionTable(site, 'shop', folder, template);
-  const balances = new Array<number>(accountCount).fill(openingCents);
-  await table.setSettings({ percent: 1 });
-  await table.importAccounts(
-    balances.map((cents, at) => ({
-      id: `a${at}`,
-      value: { branch: `b${at % branchCount}`, cents },
-    })),
-  );
-  let serial = 0;
-  const pay = (): Promise<unknown> => {
-    const [from, to] = partiesOf(++serial, accountCount);
-    balances[from]!--;
-    balances[to]!++;
-    return table.pay(
-      { from: `a${from}`, to: `a${to}`, cents: 1 },
-      { id: randomUUID(), createdMs: Date.now() },
-    );
-  };
-  await rateOf(paymentFlight, roundMs / 2, pay);
+  const { call, check } = await openPayments(site);
+  await rateOf(paymentFlight, roundMs / 2, call);
   return {
     name: site.name,
-    measure: () => rateOf(paymentFlight, roundMs, pay).finally(site.synchronized),
-    check: async (): Promise<void> => {
-      const expected = new Map(balances.map((cents, at) => [`accounts:a${at}`, cents]));
-      for await (const { key, value } of await table.$tables.rows(table.$address))
-        if (expected.get(key) === Object(value).cents) expected.delete(key);
-      await table.$close();
-      if (expected.size > 0) throw new Error(`${expected.size} balances are wrong`);
-    },
+    measure: () => rateOf(paymentFlight, roundMs, call).finally(site.synchronized),
+    check,
   };
 }
 
@@ -125,19 +91,5 @@ const parts: Readonly<Record<string, (runs: number) => Promise<Row[]>>> = {
 export const transactions: Benchmark = {
   name: 'transactions',
   question: 'How fast are the transactions of real applications?',
-  run: async (effort) => {
-    const names = process.env.BENCH_PARTS?.split(',') ?? Object.keys(parts);
-    if (!names.every((name) => Object.hasOwn(parts, name)))
-      throw new Error(`BENCH_PARTS must select from ${Object.keys(parts)}`);
-    const rows: Row[] = [];
-    // A failure must not lose the other parts.
-    for (const name of names)
-      try {
-        rows.push(...(await parts[name]!(effort.runs(5))));
-      } catch (error) {
-        console.error(`${name} failed:`, error);
-        process.exitCode = 1;
-      }
-    return rows;
-  },
+  run: async (effort) => (await runSections(parts, (rowsOf) => rowsOf(effort.runs(5)))).flat(),
 };

@@ -36,11 +36,28 @@ export type RoleCosts = NodeCosts & {
   readonly collectorMs: number | null;
 };
 
-export async function measureOneNode(
+export function measureOneNode(
   checkout: string,
   count: number,
   effort: Effort,
 ): Promise<RoleCosts> {
+  return withOneNode(checkout, count, (seats, source) => measureRoles(seats, source, effort));
+}
+
+/** Measures only the `blockMs` of `measureOneNode`. */
+export function measureBlockMs(checkout: string, count: number, effort: Effort): Promise<number> {
+  return withOneNode(
+    checkout,
+    count,
+    async (seats) => (await measureBlocks(seats, effort)).blockMs,
+  );
+}
+
+async function withOneNode<T>(
+  checkout: string,
+  count: number,
+  measure: (seats: SimulatedSeats, source: ClaimSource) => Promise<T>,
+): Promise<T> {
   const { genesis, keys } = await largeGenesis(count, parameters);
   const rules = ledgerRules(genesis, nativeSuite, contractsOf(genesis));
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-bench-'));
@@ -60,7 +77,7 @@ export async function measureOneNode(
       for (let seat = 1; seat < count; seat++) await seats.announce();
       announcing = setInterval(() => void seats.announce(), presenceMs(count) / count);
     }
-    const costs = await measureRoles(seats, { blobs, executor, program }, effort);
+    const costs = await measure(seats, { blobs, executor, program });
     if (peers.isDirected && peers.directVoteCount === 0)
       throw new Error('the node did not use collectors');
     return costs;
@@ -88,6 +105,31 @@ async function transferMs(seats: SimulatedSeats): Promise<number> {
   return peers.report!.cpuMs - beforeMs;
 }
 
+/** Means, because garbage collection is part of the cost. The first half of the runs warms up. */
+async function sample(runsMax: number, msMax: number, act: () => Promise<number>): Promise<number> {
+  const values: number[] = [];
+  const endMs = Date.now() + msMax;
+  while (values.length < runsMax && Date.now() < endMs) values.push(await act());
+  return mean(values.slice(values.length >> 1));
+}
+
+async function measureBlocks(
+  seats: SimulatedSeats,
+  effort: Effort,
+): Promise<Record<'blockMs' | 'turnMs' | 'turnShareMs', number>> {
+  const voterMs = await sample(effort.runs(240), 10_000, async () => {
+    while (seats.leads(seats.chain.header.view + 1, 2)) await transferMs(seats);
+    return transferMs(seats);
+  });
+  const turnMs = await sample(effort.runs(4), 3_000, async () => {
+    await seats.jump((view) => seats.leads(view + 2, 1));
+    return mean([await transferMs(seats), await transferMs(seats)]);
+  });
+  // Once in n views the node leads, and in the view before that it is the second collector.
+  const turnShareMs = (2 * (turnMs - voterMs)) / seats.keys.length;
+  return { blockMs: voterMs + turnShareMs, turnMs, turnShareMs };
+}
+
 async function measureRoles(
   seats: SimulatedSeats,
   source: ClaimSource,
@@ -95,25 +137,9 @@ async function measureRoles(
 ): Promise<RoleCosts> {
   const { peers } = seats;
   const count = seats.keys.length;
-  /** Means, because garbage collection is part of the cost. The first half of the runs warms up. */
-  const sample = async (runsMax: number, msMax: number, act: () => Promise<number>) => {
-    const values: number[] = [];
-    const endMs = Date.now() + msMax;
-    while (values.length < effort.runs(runsMax) && Date.now() < endMs) values.push(await act());
-    return mean(values.slice(values.length >> 1));
-  };
-  const voterMs = await sample(240, 10_000, async () => {
-    while (seats.leads(seats.chain.header.view + 1, 2)) await transferMs(seats);
-    return transferMs(seats);
-  });
-  const turnMs = await sample(4, 3_000, async () => {
-    await seats.jump((view) => seats.leads(view + 2, 1));
-    return mean([await transferMs(seats), await transferMs(seats)]);
-  });
-  // Once in n views the node leads, and in the view before that it is the second collector.
-  const turnShareMs = (2 * (turnMs - voterMs)) / count;
+  const { blockMs, turnMs, turnShareMs } = await measureBlocks(seats, effort);
   const jobMs = (subtasks: number, isMember: boolean, msMax: number) =>
-    sample(12, msMax, async () => {
+    sample(effort.runs(12), msMax, async () => {
       const { ms, blocks } = await playJob(seats, source, { subtasks, isMember });
       return ms + blocks * turnShareMs;
     });
@@ -127,7 +153,7 @@ async function measureRoles(
   await wait(1_000 * idleSeconds);
   return {
     seats: count,
-    blockMs: voterMs + turnShareMs,
+    blockMs,
     collectorMs: peers.isDirected ? turnMs : null,
     allLanesMs,
     shortJobMs,

@@ -5,6 +5,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import type { TableClient } from '../../../node/client/typed/client-types.ts';
 import { rateOf } from '../../network/load.ts';
 import type { Row } from '../../support/benchmark.ts';
 import { createDefinitionTable, type DefinitionSite } from '../definition-site.ts';
@@ -14,22 +15,43 @@ import { checkConsistency, type TpccRow } from './consistency.ts';
 import type { Name } from './source/data.ts';
 import definition from './source/program.ts';
 import { openSqliteTpcc } from './sqlite.ts';
-import { mix, population, type TpccCall } from './workload.ts';
+import { mix, population, type TpccCall, type TpccScale } from './workload.ts';
 
-const scale = { warehouses: 1, items: 10_000, customers: 300 };
+const oneWarehouse = { warehouses: 1, items: 10_000, customers: 300 };
 const callerCount = 200;
 const seed = 1;
 /** The count of requests hardly varies, and the release needs many seconds for each query. */
 const queryCountMax = 3;
 
+export const tpccFolder = join(import.meta.dirname, 'source');
+
+export function hasId({ type }: TpccCall): boolean {
+  return type !== 'orderStatus' && type !== 'stockLevel';
+}
+
+export function isInvalid(scale: TpccScale, call: TpccCall): boolean {
+  return call.type === 'newOrder' && call.input.lines.at(-1)!.item > scale.items;
+}
+
+export async function loadTpcc(
+  table: TableClient<typeof definition>,
+  scale: TpccScale,
+): Promise<void> {
+  await table.becomeLoader();
+  for (const [name, rowsOf] of Object.entries(population(scale)))
+    await table[name as Name](rowsOf() as never);
+}
+
 /** Returns a function that makes the next call. Only the New-Orders with an unknown item may be refused. */
-function callerOf(send: (call: TpccCall) => Promise<string | null>): () => Promise<void> {
+function callerOf(
+  scale: TpccScale,
+  send: (call: TpccCall) => Promise<string | null>,
+): () => Promise<void> {
   const next = mix(scale, seed);
   return async () => {
     const call = next();
     const refusal = await send(call);
-    const isInvalid = call.type === 'newOrder' && call.input.lines.at(-1)!.item > scale.items;
-    if (refusal !== (isInvalid ? 'unknown-item' : null))
+    if (refusal !== (isInvalid(scale, call) ? 'unknown-item' : null))
       throw new Error(`${call.type} has ended with ${refusal ?? 'success'}`);
   };
 }
@@ -47,20 +69,13 @@ async function countRequests(act: () => Promise<unknown>): Promise<number> {
   return count;
 }
 
-async function openTpcc(site: DefinitionSite) {
-  const table = await createDefinitionTable(
-    site,
-    'tpcc',
-    join(import.meta.dirname, 'source'),
-    definition,
-  );
-  await table.becomeLoader();
-  for (const [name, rowsOf] of Object.entries(population(scale)))
-    await table[name as Name](rowsOf() as never);
-  const call = callerOf(async ({ type, input }) => {
-    const isWrite = type !== 'orderStatus' && type !== 'stockLevel';
-    const once = isWrite ? { id: randomUUID(), createdMs: Date.now() } : {};
-    const outcome = await table[type].attempt(input as never, once);
+/** @param client - The definition that the client uses. The program is always that of `source/`. */
+export async function openTpcc(site: DefinitionSite, scale: TpccScale, client = definition) {
+  const table = await createDefinitionTable(site, 'tpcc', tpccFolder, client);
+  await loadTpcc(table, scale);
+  const call = callerOf(scale, async (next) => {
+    const once = hasId(next) ? { id: randomUUID(), createdMs: Date.now() } : {};
+    const outcome = await table[next.type].attempt(next.input as never, once);
     return outcome.ok ? null : outcome.refusal;
   });
   async function* rows(): AsyncGenerator<TpccRow> {
@@ -72,6 +87,7 @@ async function openTpcc(site: DefinitionSite) {
   let district = 0;
   return {
     name: site.name,
+    call,
     measure: () => rateOf(callerCount, roundMs, call).finally(site.synchronized),
     queryRequests: async (): Promise<number> => {
       const input = { w: 1, d: 1 + (district++ % 10), threshold: 20 };
@@ -88,10 +104,10 @@ async function openTpcc(site: DefinitionSite) {
 export function tpccRows(sites: readonly DefinitionSite[], runs: number): Promise<Row[]> {
   return withCleanup(async (cleanup, { directory }) => {
     const tables = [];
-    for (const site of sites) tables.push(await openTpcc(site));
-    const sqlite = openSqliteTpcc(join(directory, 'tpcc.db'), scale);
+    for (const site of sites) tables.push(await openTpcc(site, oneWarehouse));
+    const sqlite = openSqliteTpcc(join(directory, 'tpcc.db'), oneWarehouse);
     cleanup.push(sqlite.close);
-    const call = callerOf(sqlite.send);
+    const call = callerOf(oneWarehouse, sqlite.send);
     const contenders = [...tables, { name: 'SQLite', measure: () => rateOf(1, roundMs / 4, call) }];
     for (const { measure } of contenders) await measure();
     const rates = await alternate('TPC-C', '/s', runs, contenders);

@@ -1,0 +1,140 @@
+/**
+ * Computes the capacity of one table from measured processor times.
+ *
+ * A table runs one group at a time, so its rate is the size of a group over the sum of four times:
+ *
+ * - *execution*: the calls of the busiest sandbox. Parts are spread over the lanes, and then over their cores.
+ * - *merge*: one sandbox compares all records, and runs the calls that conflict.
+ * - *node*: a merging seat's work outside its sandboxes. Only the threads that hash can use more cores.
+ * - *consensus*: what a group costs even if it has only one call.
+ */
+import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
+import { groupLaneCountMax } from '../../../protocol/ledger/tables/group-lanes.ts';
+import { turnLossExponent } from '../../../protocol/ledger/tasks/task.ts';
+import { largeGroupLimits } from '../../../protocol/table/encoding/orders.ts';
+import type { Grid } from '../../support/benchmark.ts';
+import { formatNumber } from '../../support/markdown-table.ts';
+import type { ProbeCounts } from './probe.ts';
+import { type Run, totalOf } from './probed-network.ts';
+
+export const seatCounts = [4, 16, 64, 256];
+const coreCounts = [1, 2, 4, 8, 16, 32];
+/** The default assurance, for a table that is a million blocks old. */
+const terms = {
+  adversary: '1/5',
+  lossExponent: turnLossExponent({ lossExponent: 9, createdHeight: 0 }, 1_000_000),
+  tier: 'ledger',
+  subtasks: 1,
+} as const;
+
+/** Processor milliseconds of one seat. */
+export type GroupCost = { readonly votingMs: number; readonly threadsMs: number };
+
+/** Processor milliseconds of one seat for each call. */
+export type CallCosts = GroupCost & {
+  readonly serialMs: number;
+  readonly partMs: number;
+  readonly mergeMs: number;
+  readonly parts: number;
+  /** The calls of a group that reaches one of its limits. */
+  readonly groupCallsMax: number;
+};
+
+export type Deployment = {
+  readonly seats: number;
+  /** Under 1 for a share of a core. */
+  readonly cores: number;
+  readonly groupCalls: number;
+  readonly consensusMs: number;
+};
+
+type Limit = 'execution' | 'merge' | 'node' | 'consensus';
+type Capacity = { readonly rate: number; readonly limit: Limit };
+
+const callsOf = (runs: readonly Run[]): number => runs.reduce((sum, run) => sum + run.calls, 0);
+
+function executedCalls(runs: readonly Run[]): number {
+  return totalOf(runs, 'serialCalls') + totalOf(runs, 'mergedCalls');
+}
+
+export function groupCallsOf(runs: readonly Run[]): number {
+  return executedCalls(runs) / totalOf(runs, 'groups');
+}
+
+/** What a seat in the group's own lane spends outside its sandboxes, for each call. */
+export function nodeCostOf(runs: readonly Run[]): GroupCost {
+  const seatCalls = callsOf(runs) * runs[0]!.seats.length;
+  const perCall = (all: keyof ProbeCounts, inLane: keyof ProbeCounts): number =>
+    totalOf(runs, inLane) / executedCalls(runs) +
+    (totalOf(runs, all) - totalOf(runs, inLane)) / seatCalls;
+  const votingMs = perCall('votingMs', 'laneVotingMs');
+  return { votingMs, threadsMs: perCall('processMs', 'laneProcessMs') - votingMs };
+}
+
+/** @param lone - The cost of a group with one call, which is not counted again for each call. */
+export function callCostsOf(
+  on: readonly Run[],
+  off: readonly Run[],
+  lone: GroupCost,
+  parts: number,
+): CallCosts {
+  const node = nodeCostOf(on);
+  const beyondLone = (field: keyof GroupCost): number =>
+    Math.max(0, node[field] - lone[field] / groupCallsOf(on));
+  const callsWithin = (limit: 'fuel' | 'rowBytes' | 'lineBytes'): number =>
+    (Number(largeGroupLimits[limit]) * executedCalls(off)) / totalOf(off, limit);
+  return {
+    serialMs: totalOf(off, 'serialMs') / totalOf(off, 'serialCalls'),
+    partMs: totalOf(on, 'partMs') / totalOf(on, 'partCalls'),
+    mergeMs: totalOf(on, 'mergedMs') / totalOf(on, 'mergedCalls'),
+    votingMs: beyondLone('votingMs'),
+    threadsMs: beyondLone('threadsMs'),
+    parts,
+    groupCallsMax: Math.min(callsWithin('fuel'), callsWithin('rowBytes'), callsWithin('lineBytes')),
+  };
+}
+
+function lanesOf(seats: number, parts: number): number {
+  if (seats === 1) return 1;
+  return Math.min(planOf(terms, seats, 0).lanesMax, groupLaneCountMax, parts);
+}
+
+/** Calls a second, and the largest of the four times. */
+export function capacityOf(
+  costs: CallCosts,
+  { seats, cores, groupCalls, consensusMs }: Deployment,
+  maySplit = true,
+): Capacity {
+  const sandboxes = Math.ceil(cores);
+  const width = lanesOf(seats, costs.parts) * sandboxes;
+  const isSplit = maySplit && width > 1;
+  const busiestShare = Math.ceil(costs.parts / width) / costs.parts;
+  const times: [Limit, number][] = [
+    ['execution', isSplit ? busiestShare * costs.partMs : costs.serialMs],
+    ['merge', isSplit ? costs.mergeMs : 0],
+    ['node', costs.votingMs + costs.threadsMs / Math.max(1, sandboxes - 1)],
+    ['consensus', consensusMs / groupCalls],
+  ];
+  const callMs = times.reduce((sum, [, ms]) => sum + ms, 0);
+  const [limit] = times.reduce((most, one) => (one[1] > most[1] ? one : most));
+  return { rate: (1_000 * Math.min(1, cores)) / callMs, limit };
+}
+
+/** @param consensusMs - For each of `seatCounts`. */
+export function capacityGrid(
+  workloads: ReadonlyMap<string, CallCosts>,
+  consensusMs: readonly number[],
+): Grid {
+  const lines = [...workloads].flatMap(([name, costs]) =>
+    seatCounts.map((seats, at) => {
+      const group = { seats, groupCalls: costs.groupCallsMax, consensusMs: consensusMs[at]! };
+      const cells = coreCounts.map((cores) => {
+        const { rate, limit } = capacityOf(costs, { ...group, cores });
+        return `${formatNumber(Number(rate.toPrecision(2)))} ${limit[0]!.toUpperCase()}`;
+      });
+      return [name, `${seats}`, `${lanesOf(seats, costs.parts)}`, ...cells];
+    }),
+  );
+  const cores = coreCounts.map((count) => (count === 1 ? '1 core' : `${count}`));
+  return [['computed calls a second', 'validators', 'lanes', ...cores], ...lines];
+}

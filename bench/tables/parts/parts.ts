@@ -1,0 +1,230 @@
+/**
+ * Measures what a table gains by running its transactions in parts, and computes its capacity.
+ *
+ * Two cores cannot show separate computers. So each of six validators is pinned to a core, and runs with its
+ * sandboxes in one of four turns. The same processes then take turns with splitting on and off.
+ *
+ * - `probe.ts` runs in each validator, and `probed-network.ts` drives those.
+ * - `workloads.ts` has their tables, and `lone-seat.ts` and `conflicts.ts` have the rows without a network.
+ * - `capacity.ts` computes the rates of other networks from the costs that the probes have counted.
+ */
+import { measureBlockMs } from '../../network/large/one-node.ts';
+import type { Benchmark, Effort, Grid, Row } from '../../support/benchmark.ts';
+import { formatNumber } from '../../support/markdown-table.ts';
+import { mean, paired, spread } from '../../support/measure.ts';
+import { runSections } from '../../support/sections.ts';
+import { alternate, roundMs } from '../large-tables.ts';
+import { withCleanup } from '../mirror.ts';
+import {
+  type CallCosts,
+  callCostsOf,
+  capacityGrid,
+  capacityOf,
+  type GroupCost,
+  groupCallsOf,
+  nodeCostOf,
+  seatCounts,
+} from './capacity.ts';
+import { conflictRows } from './conflicts.ts';
+import { loneGroupCalls, loneSeatRow } from './lone-seat.ts';
+import {
+  type NetworkShape,
+  openProbedNetwork,
+  type ProbedNetwork,
+  type Run,
+  rateOfRun,
+  type Splitting,
+  totalOf,
+  versions,
+} from './probed-network.ts';
+import { type WorkloadKind, workloads } from './workloads.ts';
+
+/** The empty turn leaves time for the client. */
+const turns = [[0, 1], [2, 3], [4, 5], []];
+const cappedSix: NetworkShape = { seats: 6, cores: ['0', '1', '0', '1', '0', '1'], turns };
+const share = 1 / turns.length;
+/** The smallest network that `large` simulates. Smaller ones get the cost of six real validators. */
+const simulatedSeatsMin = 7;
+/** A block is sampled many times for one figure, so `BENCH_RUNS` must not limit that. */
+const blockEffort: Effort = { runs: (full) => full };
+
+/** The runs of one table with one setting. */
+type Series = {
+  readonly name: string;
+  readonly runs: Run[];
+  readonly measure: () => Promise<number>;
+};
+type LoadedTable = Readonly<Record<Splitting, Series>> & {
+  /** The cost of a group with one call. */
+  readonly lone: () => Promise<GroupCost>;
+  readonly check: () => Promise<void>;
+};
+/** Runs that the computed rates are checked against. */
+type Measured = {
+  readonly what: string;
+  readonly kind: WorkloadKind;
+  readonly splitting: Splitting;
+  readonly lone: GroupCost;
+  readonly runs: readonly Run[];
+};
+/** What the earlier sections leave for the capacity. */
+type Findings = {
+  readonly costs: Map<string, CallCosts>;
+  readonly measured: Measured[];
+  loneSeat?: Row;
+};
+type Section = (effort: Effort, findings: Findings) => Promise<{ rows: Row[]; grid?: Grid }>;
+
+async function openLoaded(network: ProbedNetwork, kind: WorkloadKind): Promise<LoadedTable> {
+  const { call, check } = await kind.open(network.site);
+  const load = { call, flight: Number(process.env.BENCH_FLIGHT ?? kind.flight), ms: roundMs };
+  // Every seat compiles the program, and the writer learns the size of an order.
+  await network.run('on', { ...load, ms: roundMs / 2 }, false);
+  const series = (splitting: Splitting): Series => {
+    const runs: Run[] = [];
+    const measure = async (): Promise<number> => {
+      runs.push(await network.run(splitting, load));
+      return rateOfRun(runs.at(-1)!);
+    };
+    return { name: splitting, runs, measure };
+  };
+  const lone = async (): Promise<GroupCost> =>
+    nodeCostOf([await network.run('on', { call, flight: 1, ms: roundMs / 4 }, false)]);
+  return { on: series('on'), off: series('off'), lone, check };
+}
+
+/** @throws if the probe has not switched splitting off */
+async function compare(
+  what: string,
+  goal: number,
+  runs: number,
+  { on, off }: LoadedTable,
+): Promise<Row> {
+  const [row] = await alternate(what, '/s', runs, [on, off]);
+  if (totalOf(off.runs, 'partCalls') > 0)
+    throw new Error('a group was split although splitting was off');
+  const merged = totalOf(on.runs, 'mergedCalls');
+  const percent = Math.round((100 * merged) / (merged + totalOf(on.runs, 'serialCalls')));
+  return { ...row!, note: `goal: ${goal}; ${percent}% of calls split` };
+}
+
+function sixValidators(kind: WorkloadKind, goal: number): Section {
+  return (effort, { costs, measured }) =>
+    withCleanup(async (cleanup) => {
+      const table = await openLoaded(await openProbedNetwork(cappedSix, cleanup), kind);
+      const what = `six capped validators, ${kind.name}`;
+      const row = await compare(what, goal, effort.runs(3), table);
+      const lone = await table.lone();
+      await table.check();
+      costs.set(kind.name, callCostsOf(table.on.runs, table.off.runs, lone, kind.parts));
+      for (const splitting of ['on', 'off'] as const) {
+        const { runs } = table[splitting];
+        measured.push({ what: `${what}, ${splitting}`, kind, splitting, lone, runs });
+      }
+      return { rows: [row] };
+    });
+}
+
+const oneSeat: Section = async (effort, findings) => {
+  findings.loneSeat = await loneSeatRow(effort.runs(3));
+  return { rows: [{ ...findings.loneSeat, note: 'goal: 1.3' }] };
+};
+
+const fourValidators: Section = (effort) =>
+  withCleanup(async (cleanup) => {
+    const network = await openProbedNetwork({ seats: 4, cores: [] }, cleanup);
+    const rows: Row[] = [];
+    for (const kind of [workloads.payments, workloads.tpcc, workloads.conflictingLoop]) {
+      const table = await openLoaded(network, kind);
+      rows.push(await compare(`four validators, ${kind.name}`, 0.9, effort.runs(3), table));
+      await table.check();
+    }
+    return { rows };
+  });
+
+const totalMs = ({ votingMs, threadsMs }: GroupCost): number => votingMs + threadsMs;
+
+function checkRow({ what, kind, splitting, lone, runs }: Measured, costs: Findings['costs']): Row {
+  const computed = runs.map((run) => {
+    const group = { groupCalls: groupCallsOf([run]), consensusMs: totalMs(lone) };
+    return capacityOf(
+      costs.get(kind.name)!,
+      { seats: cappedSix.seats, cores: share, ...group },
+      splitting === 'on',
+    ).rate;
+  });
+  return paired(`computed: ${what}`, '/s', computed, {
+    name: 'measured',
+    values: runs.map(rateOfRun),
+  });
+}
+
+function loneCheckRow({ against }: Row, costs: CallCosts): Row {
+  const rateOn = (cores: number): number =>
+    capacityOf(costs, { seats: 1, cores, groupCalls: loneGroupCalls, consensusMs: 0 }).rate;
+  const measured = { name: 'measured', values: [against!.ratio.median] };
+  return paired(
+    'computed: one seat, two cores against one',
+    'times',
+    [rateOn(2) / rateOn(1)],
+    measured,
+  );
+}
+
+function costRow(name: string, costs: CallCosts): Row {
+  const { serialMs, partMs, mergeMs, groupCallsMax } = costs;
+  const others = { 'in a part': partMs, merge: mergeMs, node: totalMs(costs) };
+  const times = Object.entries(others).map(([what, ms]) => `${what} ${formatNumber(ms)}`);
+  return {
+    what: `one call in the sandbox, ${name}`,
+    unit: 'ms',
+    figure: spread([serialMs]),
+    note: `${times.join(', ')}; ${formatNumber(Math.round(groupCallsMax))} fill a group`,
+  };
+}
+
+/** A group's cost among six real validators is scaled by that of a block among simulated ones. */
+const capacity: Section = async (_, { costs, measured, loneSeat }) => {
+  if (costs.size === 0) throw new Error('the capacity needs the costs of `loop` or `tpcc`');
+  const groupMs = mean(measured.map(({ lone }) => totalMs(lone)));
+  const blockMs = (seats: number): Promise<number> =>
+    measureBlockMs(versions.root, seats, blockEffort);
+  const blocksPerGroup = groupMs / (await blockMs(simulatedSeatsMin));
+  const consensusMs: number[] = [];
+  for (const seats of seatCounts)
+    consensusMs.push(seats < simulatedSeatsMin ? groupMs : blocksPerGroup * (await blockMs(seats)));
+  const scaled = seatCounts.map((seats, at) => `${seats}: ${Math.round(consensusMs[at]!)}`);
+  const rows: Row[] = [
+    ...Array.from(costs, (entry) => costRow(...entry)),
+    {
+      what: 'a group of one call, six validators',
+      unit: 'ms',
+      figure: spread([groupMs]),
+      note: `computed for ${scaled.join(', ')}`,
+    },
+    ...measured.map((one) => checkRow(one, costs)),
+  ];
+  const tpccCosts = costs.get(workloads.tpcc.name);
+  if (loneSeat && tpccCosts) rows.push(loneCheckRow(loneSeat, tpccCosts));
+  return { rows, grid: capacityGrid(costs, consensusMs) };
+};
+
+const sections: Readonly<Record<string, Section>> = {
+  loop: sixValidators(workloads.loop, 2),
+  tpcc: sixValidators(workloads.tpcc, 1.3),
+  conflicts: async (effort) => ({ rows: await conflictRows(effort.runs(5)) }),
+  cores: oneSeat,
+  uncapped: fourValidators,
+  capacity,
+};
+
+export const parts: Benchmark = {
+  name: 'parts',
+  question: "How much do more validators and cores add to one table's capacity?",
+  run: async (effort) => {
+    const findings: Findings = { costs: new Map(), measured: [] };
+    const found = await runSections(sections, (section) => section(effort, findings));
+    const grid = found.at(-1)?.grid;
+    return { rows: found.flatMap(({ rows }) => rows), ...(grid && { grid }) };
+  },
+};
