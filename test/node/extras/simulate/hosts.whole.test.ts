@@ -130,7 +130,10 @@ describe('mistakes', () => {
 
   test.each([
     [{ pages: 1 }, 'SIMULATION_INVALID'],
-    [{ pages: 0, separator: null, patch: null, createdMs: 0 }, 'SIMULATION_TABLE_FORMAT'],
+    [
+      { format: 2, pages: 0, separator: null, patch: null, createdMs: 0 },
+      'SIMULATION_TABLE_FORMAT',
+    ],
   ])('a snapshot of rules 6 with a table of %j is refused with %s', async (size, code) => {
     const owner = new Uint8Array(32);
     const value = tableHeadCodec.encode({
