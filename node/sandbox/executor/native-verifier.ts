@@ -10,7 +10,8 @@ import {
 /** Importing a key can cost as much as a check. A cached key takes a few kilobytes. */
 const keyCountMax = 4_096;
 
-const bytesOf = (digits: string): Buffer => Buffer.from(digits, 'hex');
+/** Pages bundle this file without using it, and some bundlers add a polyfill for a bare `Buffer`. */
+const bytesOf = (digits: string): Buffer => globalThis.Buffer.from(digits, 'hex');
 
 /** Node imports this form several times as fast as DER. */
 function jsonKeyOf({ kind, publicKey }: SignatureCheck): NodeCrypto.JsonWebKey {

@@ -137,9 +137,10 @@ test('a browser bundle has no Node imports or globals', async () => {
   const free = { process: 'freeProcess', Buffer: 'freeBuffer' };
   const stdin = { contents, resolveDir: import.meta.dirname };
   const { outputFiles } = await bundle({ stdin, format: 'esm', define: free });
-  // The decompressor and the XML parser use these only after testing that they exist.
+  // The decompressor, the check of signatures and the XML parser use these only after testing that they exist.
   const text = outputFiles![0]!.text
     .replaceAll('.getBuiltinModule?.("node:zlib")', '')
+    .replace('.getBuiltinModule?.("node:crypto")', '')
     .replace('typeof freeBuffer<"u"&&freeBuffer.isBuffer', '');
   expect(text.match(/['"`]node:\w+|\bfree(Process|Buffer)\b/g)).toBeNull();
 });
