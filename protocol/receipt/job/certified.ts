@@ -15,7 +15,11 @@ import {
 } from './lane-auditor.ts';
 import { laneAuditor } from './replay.ts';
 
-export const certifiedAuditor: LaneAuditor = { ...laneAuditor, replay, hasTimedWaves: false };
+export const certifiedAuditor: LaneAuditor = /* @__PURE__ */ (() => ({
+  ...laneAuditor,
+  replay,
+  hasTimedWaves: false,
+}))();
 
 /** The height of an expiry is taken from the record. @see spec/protocol/certificates.md CT17 */
 function replay(
