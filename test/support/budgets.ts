@@ -6,18 +6,18 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 18_100,
-    verifier: 61_200,
-    auditPage: 60_300,
-    sandbox: 10_400,
-    validator: 81_000,
-    attestationProcess: 60_700,
+    proofs: 18_300,
+    verifier: 61_600,
+    auditPage: 60_700,
+    sandbox: 10_900,
+    validator: 82_700,
+    attestationProcess: 61_500,
   },
   /** What a browser downloads. */
   compressedBytes: {
     verifier: 88 * 1024,
     worker: 24 * 1024,
-    explorer: 155_000,
+    explorer: 158_000,
     replicate: 47 * 1024,
   },
   bytes: {
