@@ -5,6 +5,7 @@ import { largeGroupLimits, type TableOrder } from '../encoding/orders.ts';
 import type { GroupProfile } from '../encoding/profile.ts';
 import type { TransactRows } from '../host.ts';
 import { type GroupPart, type PartsReply, type TableWork, unlessFailed } from '../host.ts';
+import { largeOrderLimits } from '../limits.ts';
 import type { OrderCalls, SequenceTerms } from '../transact/sequence.ts';
 import type { TrieView } from '../trie/view.ts';
 import { type CallDivision, partsOfLane } from './division.ts';
@@ -94,6 +95,7 @@ export class GroupParts {
       kind: 'part',
       orders,
       groupFuel: shareOf(largeGroupLimits.fuel),
+      fuelMax: shareOf(largeGroupLimits.fuel + largeOrderLimits.fuel),
       bytes: bytesOf(partsBytesMax),
       spare: { fuel: shareOf(terms.spare.fuel), bytes: bytesOf(terms.spare.bytes) },
     } as const;

@@ -19,8 +19,10 @@ export type PartOrder = OrderCalls & { readonly count: number };
 export type PartTask = SequenceTerms & {
   readonly kind: 'part';
   readonly orders: readonly PartOrder[];
-  /** The limit on the fuel of all its calls. */
+  /** No further order starts after this much fuel. */
   readonly groupFuel: bigint;
+  /** The limit on the fuel of all its calls, which allows for the last order that starts. */
+  readonly fuelMax: bigint;
   /** The limit on the bytes of rows, and separately on those of the records. */
   readonly bytes: number;
 };
@@ -54,7 +56,7 @@ export function* runPart(
   const first = { line: 0, record: 0 };
   for (const { lines, limit, count } of task.orders) {
     if (fuel >= task.groupFuel) break;
-    const end = minBigInt(fuel + limit, task.groupFuel);
+    const end = minBigInt(fuel + limit, task.fuelMax);
     for (const at of lines.keys()) {
       const { outcome, cost, trace } = yield* sequence.run(first.line + at, {
         fuel: end - fuel,

@@ -14,7 +14,7 @@ export type CallTrace = {
   readonly reads: Map<string, TracedRead>;
 };
 
-/** Wraps the rows and the call of one message. Rows that are looked up after the call, for its writes, are no reads. */
+/** Wraps the rows and the call of one message. Rows that are looked up after the call, for its writes, do not count. */
 export function traced(
   rows: MessageRows,
   call: TransactCall,

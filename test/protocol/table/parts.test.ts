@@ -15,6 +15,7 @@ import {
 } from '../../../protocol/table/encoding/orders.ts';
 import { recordLane, runGroup } from '../../../protocol/table/group.ts';
 import type { PartsRequest } from '../../../protocol/table/host.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { numberedLines } from '../../../protocol/table/messages.ts';
 import { divide, partCountMax, partsOfLane } from '../../../protocol/table/parts/division.ts';
 import {
@@ -131,10 +132,10 @@ describe('random groups', () => {
   test('have the same rows, outcomes and fuel without their hints', () => {
     for (let seed = 0; seed < rounds(20); seed++) {
       const { orders } = drawGroup(seed);
-      const [hinted, plain] = [orders, orders.map((order) => ({ ...order, hints: null }))].map(
-        (some) => run(some, everyPart).result,
-      );
-      expect([plain!.root, plain!.results]).toEqual([hinted!.root, hinted!.results]);
+      const hinted = run(orders, everyPart).result;
+      const withoutHints = orders.map((order) => ({ ...order, hints: null }));
+      const plain = run(withoutHints, everyPart).result;
+      expect([plain.root, plain.results]).toEqual([hinted.root, hinted.results]);
     }
   });
 
@@ -142,10 +143,8 @@ describe('random groups', () => {
     for (let seed = 0; seed < rounds(20); seed++) {
       const { orders } = drawGroup(seed);
       if (divide(orders) === null) continue;
-      const [lacking, whole] = [true, false].map((lacksRows) =>
-        hostOf(lacksRows).run(recordLane({ terms, orders }, 2, 1)),
-      );
-      expect(lacking, `seed ${seed}`).toEqual(whole);
+      const valueOn = (host: TableHost) => host.run(recordLane({ terms, orders }, 2, 1));
+      expect(valueOn(hostOf(true)), `seed ${seed}`).toEqual(valueOn(hostOf()));
     }
   });
 
@@ -244,6 +243,17 @@ describe('the profile', () => {
   });
 });
 
+test('the parts of a full group cover its last order, and none of those that do not start', () => {
+  const fuel = 2n ** 26n;
+  const order = (at: number) =>
+    orderOfSteps(
+      linesOfSteps(192, (line) => [['burn', '', 2 ** 25 + line + at]]),
+      { fuel },
+    );
+  const { parts, merge, result } = run([0, 1, 2, 3, 4].map(order), everyPart);
+  expect([result.results.length, parts.calls, merge.calls]).toEqual([3, 3 * 192, 0]);
+});
+
 describe('a hostile writer', () => {
   test('cannot make the parts of an order use more than its limit', () => {
     const fuelMax = BigInt(10 * stepFuel);
@@ -264,7 +274,7 @@ describe('a hostile writer', () => {
     );
     const { parts, result } = run(orders, everyPart);
     expect(result.results).toHaveLength(3);
-    expect(parts.fuel).toBeLessThanOrEqual(largeGroupLimits.fuel);
+    expect(parts.fuel).toBeLessThanOrEqual(largeGroupLimits.fuel + largeOrderLimits.fuel);
   });
 
   test('cannot make the profile keep more ranges than its limit', () => {
