@@ -15,6 +15,8 @@ import { isWorthSplitting } from '../../protocol/table/parts/policy.ts';
 import { noRecord } from '../../protocol/table/parts/record.ts';
 import type { TransactOutcome, TransactResult } from '../base/interfaces.ts';
 
+/** Records that stay on one computer cost less than those of other lanes. */
+const ownReadFuel = 2n ** 15n;
 /** A read that the host answers takes a round trip, once in its part and once more in the merge. */
 const answeredReadFuel = 2n ** 19n;
 
@@ -96,7 +98,7 @@ export function splitsLocally(
 ): boolean {
   const last = lastProfiles.get(hex(table));
   const calls = parts.reduce((sum, part) => sum + part.calls, 0);
-  const readFuel = readsRows ? undefined : answeredReadFuel;
+  const readFuel = readsRows ? ownReadFuel : answeredReadFuel;
   return width > 1 && last !== undefined && isWorthSplitting(last, calls, readFuel);
 }
 

@@ -5,16 +5,16 @@ import type { GroupProfile } from '../encoding/profile.ts';
 export const splitThresholds = {
   /** About 30 ms of calls. Less would not repay the messages to other sandboxes or validators. */
   groupFuel: 2n ** 27n,
-  /** Recording and merging cost about a quarter of this for each call, and for each of its reads. */
+  /** Below this much for each call and each of its reads, recording, sending and merging cost more than they save. */
   callFuel: 2n ** 18n,
-  readFuel: 2n ** 15n,
+  readFuel: 2n ** 17n,
   /** At most one call in this many may run twice. */
   callsPerConflict: 4,
 };
 
 /**
  * @param calls - The calls of the next group.
- * @param readFuel - For a host whose reads cost more.
+ * @param readFuel - For a host whose reads cost more or less.
  * @see spec/protocol/parts.md PT7
  */
 export function isWorthSplitting(

@@ -236,9 +236,9 @@ describe('the profile', () => {
     [{}, 256, true],
     [{}, 255, false],
     [{ conflicts: 26 }, 256, false],
-    [{ reads: 801 }, 256, false],
+    [{ reads: 201 }, 256, false],
   ])('with %o makes the next %i calls heavy: %s', (changes, calls, isHeavy) => {
-    const last = { calls: 100, fuel: 100n * 2n ** 19n, reads: 800, conflicts: 25, keys: [] };
+    const last = { calls: 100, fuel: 100n * 2n ** 19n, reads: 200, conflicts: 25, keys: [] };
     expect(isWorthSplitting({ ...last, ...changes }, calls)).toBe(isHeavy);
   });
 });
