@@ -134,7 +134,7 @@ describe('mistakes', () => {
       { format: 2, pages: 0, separator: null, patch: null, createdMs: 0 },
       'SIMULATION_TABLE_FORMAT',
     ],
-  ])('a snapshot of rules 6 with a table of %j is refused with %s', async (size, code) => {
+  ] as const)('a snapshot of rules 6 with a table of %j is refused with %s', async (size, code) => {
     const owner = new Uint8Array(32);
     const value = tableHeadCodec.encode({
       ...emptySize,
