@@ -17,7 +17,6 @@ import { formatNumber } from '../../support/markdown-table.ts';
 import type { ProbeCounts } from './probe.ts';
 import { type Run, totalOf } from './probed-network.ts';
 
-export const seatCounts = [4, 16, 64, 256];
 const coreCounts = [1, 2, 4, 8, 16, 32];
 /** The default assurance, for a table that is a million blocks old. */
 const terms = {
@@ -28,10 +27,15 @@ const terms = {
 } as const;
 
 /** Processor milliseconds of one seat. */
-export type GroupCost = { readonly votingMs: number; readonly threadsMs: number };
+export type SeatCost = { readonly votingMs: number; readonly threadsMs: number };
+
+/** The costs that do not grow with the calls: of a millisecond, and of a group with one call. */
+export type FixedCosts = { readonly idle: SeatCost; readonly lone: SeatCost };
+
+export const totalMs = ({ votingMs, threadsMs }: SeatCost): number => votingMs + threadsMs;
 
 /** Processor milliseconds of one seat for each call. */
-export type CallCosts = GroupCost & {
+export type CallCosts = SeatCost & {
   readonly serialMs: number;
   readonly partMs: number;
   readonly mergeMs: number;
@@ -46,6 +50,8 @@ export type Deployment = {
   readonly cores: number;
   readonly groupCalls: number;
   readonly consensusMs: number;
+  /** The share of a core that empty blocks take. */
+  readonly idleShare: number;
 };
 
 type Limit = 'execution' | 'merge' | 'node' | 'consensus';
@@ -61,25 +67,35 @@ export function groupCallsOf(runs: readonly Run[]): number {
   return executedCalls(runs) / totalOf(runs, 'groups');
 }
 
-/** What a seat in the group's own lane spends outside its sandboxes, for each call. */
-export function nodeCostOf(runs: readonly Run[]): GroupCost {
-  const seatCalls = callsOf(runs) * runs[0]!.seats.length;
-  const perCall = (all: keyof ProbeCounts, inLane: keyof ProbeCounts): number =>
-    totalOf(runs, inLane) / executedCalls(runs) +
-    (totalOf(runs, all) - totalOf(runs, inLane)) / seatCalls;
-  const votingMs = perCall('votingMs', 'laneVotingMs');
-  return { votingMs, threadsMs: perCall('processMs', 'laneProcessMs') - votingMs };
+const seatMsOf = (runs: readonly Run[]): number =>
+  runs.reduce((sum, run) => sum + run.ms * run.seats.length, 0);
+
+/** What a seat spends in each millisecond of a run without calls, mostly on empty blocks. */
+export function idleCostOf(run: Run): SeatCost {
+  const votingMs = totalOf([run], 'votingMs') / seatMsOf([run]);
+  return { votingMs, threadsMs: totalOf([run], 'processMs') / seatMsOf([run]) - votingMs };
 }
 
-/** @param lone - The cost of a group with one call, which is not counted again for each call. */
+/** What a seat in the group's own lane spends outside its sandboxes for each call, beyond its idle cost. */
+export function nodeCostOf(runs: readonly Run[], idle: SeatCost): SeatCost {
+  const seatCalls = callsOf(runs) * runs[0]!.seats.length;
+  const perCall = (all: keyof ProbeCounts, inLane: keyof ProbeCounts, idleMs: number): number => {
+    const laneMs = totalOf(runs, inLane) - idleMs * totalOf(runs, 'laneWallMs');
+    const allMs = totalOf(runs, all) - idleMs * seatMsOf(runs);
+    return laneMs / executedCalls(runs) + (allMs - laneMs) / seatCalls;
+  };
+  const votingMs = perCall('votingMs', 'laneVotingMs', idle.votingMs);
+  return { votingMs, threadsMs: perCall('processMs', 'laneProcessMs', totalMs(idle)) - votingMs };
+}
+
 export function callCostsOf(
   on: readonly Run[],
   off: readonly Run[],
-  lone: GroupCost,
+  { idle, lone }: FixedCosts,
   parts: number,
 ): CallCosts {
-  const node = nodeCostOf(on);
-  const beyondLone = (field: keyof GroupCost): number =>
+  const node = nodeCostOf(on, idle);
+  const beyondLone = (field: keyof SeatCost): number =>
     Math.max(0, node[field] - lone[field] / groupCallsOf(on));
   const callsWithin = (limit: 'fuel' | 'rowBytes' | 'lineBytes'): number =>
     (Number(largeGroupLimits[limit]) * executedCalls(off)) / totalOf(off, limit);
@@ -102,7 +118,7 @@ function lanesOf(seats: number, parts: number): number {
 /** Calls a second, and the largest of the four times. */
 export function capacityOf(
   costs: CallCosts,
-  { seats, cores, groupCalls, consensusMs }: Deployment,
+  { seats, cores, groupCalls, consensusMs, idleShare }: Deployment,
   maySplit = true,
 ): Capacity {
   const sandboxes = Math.ceil(cores);
@@ -117,17 +133,18 @@ export function capacityOf(
   ];
   const callMs = times.reduce((sum, [, ms]) => sum + ms, 0);
   const [limit] = times.reduce((most, one) => (one[1] > most[1] ? one : most));
-  return { rate: (1_000 * Math.min(1, cores)) / callMs, limit };
+  return { rate: (1_000 * Math.min(1, cores - idleShare)) / callMs, limit };
 }
 
-/** @param consensusMs - For each of `seatCounts`. */
+/** @param networks - Their groups are full. */
 export function capacityGrid(
   workloads: ReadonlyMap<string, CallCosts>,
-  consensusMs: readonly number[],
+  networks: readonly Omit<Deployment, 'cores' | 'groupCalls'>[],
 ): Grid {
   const lines = [...workloads].flatMap(([name, costs]) =>
-    seatCounts.map((seats, at) => {
-      const group = { seats, groupCalls: costs.groupCallsMax, consensusMs: consensusMs[at]! };
+    networks.map((network) => {
+      const { seats } = network;
+      const group = { ...network, groupCalls: costs.groupCallsMax };
       const cells = coreCounts.map((cores) => {
         const { rate, limit } = capacityOf(costs, { ...group, cores });
         return `${formatNumber(Number(rate.toPrecision(2)))} ${limit[0]!.toUpperCase()}`;

@@ -8,6 +8,7 @@
  * - `workloads.ts` has their tables, and `lone-seat.ts` and `conflicts.ts` have the rows without a network.
  * - `capacity.ts` computes the rates of other networks from the costs that the probes have counted.
  */
+import { wait } from '../../../node/base/async.ts';
 import { measureBlockMs } from '../../network/large/one-node.ts';
 import type { Benchmark, Effort, Grid, Row } from '../../support/benchmark.ts';
 import { formatNumber } from '../../support/markdown-table.ts';
@@ -20,10 +21,11 @@ import {
   callCostsOf,
   capacityGrid,
   capacityOf,
-  type GroupCost,
+  type FixedCosts,
   groupCallsOf,
+  idleCostOf,
   nodeCostOf,
-  seatCounts,
+  totalMs,
 } from './capacity.ts';
 import { conflictRows } from './conflicts.ts';
 import { loneGroupCalls, loneSeatRow } from './lone-seat.ts';
@@ -43,6 +45,9 @@ import { type WorkloadKind, workloads } from './workloads.ts';
 const turns = [[0, 1], [2, 3], [4, 5], []];
 const cappedSix: NetworkShape = { seats: 6, cores: ['0', '1', '0', '1', '0', '1'], turns };
 const share = 1 / turns.length;
+/** A capped group takes several seconds. */
+const cappedRoundMs = 2 * roundMs;
+const seatCounts = [4, 16, 64, 256];
 /** The smallest network that `large` simulates. Smaller ones get the cost of six real validators. */
 const simulatedSeatsMin = 7;
 /** A block is sampled many times for one figure, so `BENCH_RUNS` must not limit that. */
@@ -55,8 +60,7 @@ type Series = {
   readonly measure: () => Promise<number>;
 };
 type LoadedTable = Readonly<Record<Splitting, Series>> & {
-  /** The cost of a group with one call. */
-  readonly lone: () => Promise<GroupCost>;
+  readonly fixedCosts: () => Promise<FixedCosts>;
   readonly check: () => Promise<void>;
 };
 /** Runs that the computed rates are checked against. */
@@ -64,7 +68,7 @@ type Measured = {
   readonly what: string;
   readonly kind: WorkloadKind;
   readonly splitting: Splitting;
-  readonly lone: GroupCost;
+  readonly fixed: FixedCosts;
   readonly runs: readonly Run[];
 };
 /** What the earlier sections leave for the capacity. */
@@ -75,9 +79,13 @@ type Findings = {
 };
 type Section = (effort: Effort, findings: Findings) => Promise<{ rows: Row[]; grid?: Grid }>;
 
-async function openLoaded(network: ProbedNetwork, kind: WorkloadKind): Promise<LoadedTable> {
+async function openLoaded(
+  network: ProbedNetwork,
+  kind: WorkloadKind,
+  ms = roundMs,
+): Promise<LoadedTable> {
   const { call, check } = await kind.open(network.site);
-  const load = { call, flight: Number(process.env.BENCH_FLIGHT ?? kind.flight), ms: roundMs };
+  const load = { call, flight: Number(process.env.BENCH_FLIGHT ?? kind.flight), ms };
   // Every seat compiles the program, and the writer learns the size of an order.
   await network.run('on', { ...load, ms: roundMs / 2 }, false);
   const series = (splitting: Splitting): Series => {
@@ -88,9 +96,14 @@ async function openLoaded(network: ProbedNetwork, kind: WorkloadKind): Promise<L
     };
     return { name: splitting, runs, measure };
   };
-  const lone = async (): Promise<GroupCost> =>
-    nodeCostOf([await network.run('on', { call, flight: 1, ms: roundMs / 4 }, false)]);
-  return { on: series('on'), off: series('off'), lone, check };
+  const fixedCosts = async (): Promise<FixedCosts> => {
+    const idle = idleCostOf(
+      await network.run('on', { call: () => wait(roundMs / 2), flight: 1, ms: 0 }),
+    );
+    const writes = await network.run('on', { call, flight: 1, ms: roundMs / 4 }, false);
+    return { idle, lone: nodeCostOf([writes], idle) };
+  };
+  return { on: series('on'), off: series('off'), fixedCosts, check };
 }
 
 /** @throws if the probe has not switched splitting off */
@@ -111,15 +124,19 @@ async function compare(
 function sixValidators(kind: WorkloadKind, goal: number): Section {
   return (effort, { costs, measured }) =>
     withCleanup(async (cleanup) => {
-      const table = await openLoaded(await openProbedNetwork(cappedSix, cleanup), kind);
+      const table = await openLoaded(
+        await openProbedNetwork(cappedSix, cleanup),
+        kind,
+        cappedRoundMs,
+      );
       const what = `six capped validators, ${kind.name}`;
       const row = await compare(what, goal, effort.runs(3), table);
-      const lone = await table.lone();
+      const fixed = await table.fixedCosts();
       await table.check();
-      costs.set(kind.name, callCostsOf(table.on.runs, table.off.runs, lone, kind.parts));
+      costs.set(kind.name, callCostsOf(table.on.runs, table.off.runs, fixed, kind.parts));
       for (const splitting of ['on', 'off'] as const) {
         const { runs } = table[splitting];
-        measured.push({ what: `${what}, ${splitting}`, kind, splitting, lone, runs });
+        measured.push({ what: `${what}, ${splitting}`, kind, splitting, fixed, runs });
       }
       return { rows: [row] };
     });
@@ -142,11 +159,13 @@ const fourValidators: Section = (effort) =>
     return { rows };
   });
 
-const totalMs = ({ votingMs, threadsMs }: GroupCost): number => votingMs + threadsMs;
-
-function checkRow({ what, kind, splitting, lone, runs }: Measured, costs: Findings['costs']): Row {
+function checkRow({ what, kind, splitting, fixed, runs }: Measured, costs: Findings['costs']): Row {
   const computed = runs.map((run) => {
-    const group = { groupCalls: groupCallsOf([run]), consensusMs: totalMs(lone) };
+    const group = {
+      groupCalls: groupCallsOf([run]),
+      consensusMs: totalMs(fixed.lone),
+      idleShare: totalMs(fixed.idle),
+    };
     return capacityOf(
       costs.get(kind.name)!,
       { seats: cappedSix.seats, cores: share, ...group },
@@ -161,7 +180,8 @@ function checkRow({ what, kind, splitting, lone, runs }: Measured, costs: Findin
 
 function loneCheckRow({ against }: Row, costs: CallCosts): Row {
   const rateOn = (cores: number): number =>
-    capacityOf(costs, { seats: 1, cores, groupCalls: loneGroupCalls, consensusMs: 0 }).rate;
+    capacityOf(costs, { seats: 1, cores, groupCalls: loneGroupCalls, consensusMs: 0, idleShare: 0 })
+      .rate;
   const measured = { name: 'measured', values: [against!.ratio.median] };
   return paired(
     'computed: one seat, two cores against one',
@@ -186,14 +206,17 @@ function costRow(name: string, costs: CallCosts): Row {
 /** A group's cost among six real validators is scaled by that of a block among simulated ones. */
 const capacity: Section = async (_, { costs, measured, loneSeat }) => {
   if (costs.size === 0) throw new Error('the capacity needs the costs of `loop` or `tpcc`');
-  const groupMs = mean(measured.map(({ lone }) => totalMs(lone)));
+  const groupMs = mean(measured.map(({ fixed }) => totalMs(fixed.lone)));
+  const idleShare = mean(measured.map(({ fixed }) => totalMs(fixed.idle)));
   const blockMs = (seats: number): Promise<number> =>
     measureBlockMs(versions.root, seats, blockEffort);
-  const blocksPerGroup = groupMs / (await blockMs(simulatedSeatsMin));
-  const consensusMs: number[] = [];
-  for (const seats of seatCounts)
-    consensusMs.push(seats < simulatedSeatsMin ? groupMs : blocksPerGroup * (await blockMs(seats)));
-  const scaled = seatCounts.map((seats, at) => `${seats}: ${Math.round(consensusMs[at]!)}`);
+  const smallBlockMs = await blockMs(simulatedSeatsMin);
+  const networks = [];
+  for (const seats of seatCounts) {
+    const scale = seats < simulatedSeatsMin ? 1 : (await blockMs(seats)) / smallBlockMs;
+    networks.push({ seats, consensusMs: scale * groupMs, idleShare: scale * idleShare });
+  }
+  const scaled = networks.map(({ seats, consensusMs }) => `${seats}: ${Math.round(consensusMs)}`);
   const rows: Row[] = [
     ...Array.from(costs, (entry) => costRow(...entry)),
     {
@@ -206,7 +229,7 @@ const capacity: Section = async (_, { costs, measured, loneSeat }) => {
   ];
   const tpccCosts = costs.get(workloads.tpcc.name);
   if (loneSeat && tpccCosts) rows.push(loneCheckRow(loneSeat, tpccCosts));
-  return { rows, grid: capacityGrid(costs, consensusMs) };
+  return { rows, grid: capacityGrid(costs, networks) };
 };
 
 const sections: Readonly<Record<string, Section>> = {

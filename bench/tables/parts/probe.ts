@@ -39,9 +39,10 @@ const counts = {
   /** The time of the voting thread and of all threads while the seat runs a group's own lane. */
   laneVotingMs: 0,
   laneProcessMs: 0,
+  laneWallMs: 0,
 };
 
-/** Totals since the start. Times are processor milliseconds. */
+/** Totals since the start. All times but `laneWallMs` are processor milliseconds. */
 export type ProbeCounts = Readonly<
   typeof counts & { votingMs: number; processMs: number; sandboxMs: number }
 >;
@@ -93,7 +94,7 @@ const running = new Set<Promise<unknown>>();
 function probed(run: typeof runTableTask): typeof runTableTask {
   return async (duty, task, parts, signal) => {
     if (task.kind !== 'group') return run(duty, task, parts, signal);
-    const before = { votingMs: votingMs(), processMs: selfCpuMs() };
+    const before = { votingMs: votingMs(), processMs: selfCpuMs(), wallMs: performance.now() };
     const executor = counting(parts.executor);
     const lane = run(duty, task, { ...parts, executor }, signal);
     running.add(lane);
@@ -102,6 +103,7 @@ function probed(run: typeof runTableTask): typeof runTableTask {
     counts.groups++;
     counts.laneVotingMs += votingMs() - before.votingMs;
     counts.laneProcessMs += selfCpuMs() - before.processMs;
+    counts.laneWallMs += performance.now() - before.wallMs;
     return outcome;
   };
 }
