@@ -15,8 +15,6 @@ import { isWorthSplitting } from '../../protocol/table/parts/policy.ts';
 import { noRecord } from '../../protocol/table/parts/record.ts';
 import type { TransactOutcome, TransactResult } from '../base/interfaces.ts';
 
-/** Records that stay on one computer cost less than those of other lanes. */
-const ownReadFuel = 2n ** 15n;
 /** A read that the host answers takes a round trip, once in its part and once more in the merge. */
 const answeredReadFuel = 2n ** 19n;
 
@@ -97,9 +95,10 @@ export function splitsLocally(
   { width, readsRows }: Pick<PartsHost, 'width' | 'readsRows'>,
 ): boolean {
   const last = lastProfiles.get(hex(table));
+  if (last === undefined) return false;
   const calls = parts.reduce((sum, part) => sum + part.calls, 0);
-  const readFuel = readsRows ? ownReadFuel : answeredReadFuel;
-  return width > 1 && last !== undefined && isWorthSplitting(last, calls, readFuel);
+  const repaysReads = readsRows || last.fuel >= answeredReadFuel * BigInt(last.reads);
+  return repaysReads && isWorthSplitting(last, { calls, width: Math.min(width, parts.length) });
 }
 
 export function partsReply({ table }: PartsRequest, records: PartsReply['records']): PartsReply {

@@ -20,6 +20,7 @@ export function laneCountOfGroup(
   if (last === null || perLane > certifiedLaneSeatsMax) return 1;
   mark('PT10');
   const division = divide(orders);
-  if (division === null || !isWorthSplitting(last, division.calls)) return 1;
-  return Math.min(division.sizes.length, lanesMax, groupLaneCountMax);
+  if (division === null) return 1;
+  const width = Math.min(division.sizes.length, lanesMax, groupLaneCountMax);
+  return isWorthSplitting(last, { calls: division.calls, width }) ? width : 1;
 }

@@ -5,26 +5,29 @@ import type { GroupProfile } from '../encoding/profile.ts';
 export const splitThresholds = {
   /** About 30 ms of calls. Less would not repay the messages to other sandboxes or validators. */
   groupFuel: 2n ** 27n,
-  /** Below this much for each call and each of its reads, recording, sending and merging cost more than they save. */
-  callFuel: 2n ** 18n,
-  readFuel: 2n ** 17n,
+  /**
+   * The fuel that a call needs for itself and for each of its reads, times the width. With a width of 2,
+   * recording and merging then add at most about a quarter to the work of the sandboxes.
+   */
+  callFuel: 2n ** 23n,
+  readFuel: 2n ** 18n,
   /** At most one call in this many may run twice. */
-  callsPerConflict: 4,
+  callsPerConflict: 4n,
 };
 
-/**
- * @param calls - The calls of the next group.
- * @param readFuel - For a host whose reads cost more or less.
- * @see spec/protocol/parts.md PT7
- */
-export function isWorthSplitting(
-  last: GroupProfile,
-  calls: number,
-  readFuel: bigint = splitThresholds.readFuel,
-): boolean {
+/** The calls of a group, and the number of lanes or sandboxes that could run its parts at once. */
+export type NextGroup = { readonly calls: number; readonly width: number };
+
+/** @see spec/protocol/parts.md PT7 */
+export function isWorthSplitting(last: GroupProfile, next: NextGroup): boolean {
   mark('PT7');
-  const { groupFuel, callFuel, callsPerConflict } = splitThresholds;
-  const isHeavy = last.fuel * BigInt(calls) >= groupFuel * BigInt(last.calls);
-  const repaysMerge = last.fuel >= callFuel * BigInt(last.calls) + readFuel * BigInt(last.reads);
-  return isHeavy && repaysMerge && last.conflicts * callsPerConflict <= last.calls;
+  const { groupFuel, callFuel, readFuel, callsPerConflict } = splitThresholds;
+  const calls = BigInt(last.calls);
+  const isHeavy = last.fuel * BigInt(next.calls) >= groupFuel * calls;
+  const repaysMerge =
+    last.fuel * BigInt(next.width) >= callFuel * calls + readFuel * BigInt(last.reads);
+  // In a larger group, each call has more earlier calls to conflict with.
+  const largerCalls = BigInt(Math.max(last.calls, next.calls));
+  const hasFewConflicts = BigInt(last.conflicts) * callsPerConflict * largerCalls <= calls * calls;
+  return next.width > 1 && isHeavy && repaysMerge && hasFewConflicts;
 }

@@ -233,13 +233,17 @@ describe('the profile', () => {
   });
 
   test.each([
-    [{}, 256, true],
-    [{}, 255, false],
-    [{ conflicts: 26 }, 256, false],
-    [{ reads: 201 }, 256, false],
-  ])('with %o makes the next %i calls heavy: %s', (changes, calls, isHeavy) => {
-    const last = { calls: 100, fuel: 100n * 2n ** 19n, reads: 200, conflicts: 25, keys: [] };
-    expect(isWorthSplitting({ ...last, ...changes }, calls)).toBe(isHeavy);
+    [{}, 32, 2, true],
+    [{}, 15, 2, false],
+    [{}, 32, 1, false],
+    [{ conflicts: 26 }, 32, 2, false],
+    [{}, 101, 2, false],
+    [{ conflicts: 5 }, 500, 2, true],
+    [{ reads: 3_201 }, 32, 2, false],
+    [{ reads: 3_201 }, 32, 3, true],
+  ])('with %o makes %i calls heavy for a width of %i: %s', (changes, calls, width, isHeavy) => {
+    const last = { calls: 100, fuel: 100n * 2n ** 23n, reads: 3_200, conflicts: 25, keys: [] };
+    expect(isWorthSplitting({ ...last, ...changes }, { calls, width })).toBe(isHeavy);
   });
 });
 
