@@ -50,7 +50,8 @@ test('payments and a bulk operation are split as the tutorial shows, and the rec
       return step ? [`${step[1]} ${step[2]}`] : [line.replace(/bafk\w+| {2}step .*/, '…')];
     });
   let count = 0;
-  for (const { language, text } of blocksOf(page)) {
+  for (const { language, label, text } of blocksOf(page)) {
+    if (language === 'ts') terminal.save(label, text);
     if (language === 'sh') await terminal.paste(text);
     if (language !== 'text') continue;
     const { printed } = terminal.history.at(-1)!;
