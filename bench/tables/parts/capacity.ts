@@ -14,6 +14,7 @@ import { turnLossExponent } from '../../../protocol/ledger/tasks/task.ts';
 import { largeGroupLimits } from '../../../protocol/table/encoding/orders.ts';
 import type { Grid } from '../../support/benchmark.ts';
 import { formatNumber } from '../../support/markdown-table.ts';
+import type { SplitShares } from './lone-seat.ts';
 import type { ProbeCounts } from './probe.ts';
 import { type Run, totalOf } from './probed-network.ts';
 
@@ -40,6 +41,8 @@ export type CallCosts = SeatCost & {
   readonly partMs: number;
   readonly mergeMs: number;
   readonly parts: number;
+  /** Whether the ledger gives these calls to other lanes. */
+  readonly usesLanes: boolean;
   /** The calls of a group that reaches one of its limits. */
   readonly groupCallsMax: number;
 };
@@ -88,21 +91,35 @@ export function nodeCostOf(runs: readonly Run[], idle: SeatCost): SeatCost {
   return { votingMs, threadsMs: perCall('processMs', 'laneProcessMs', totalMs(idle)) - votingMs };
 }
 
+/** @param shares - For calls that the runs have not split, because only a seat's own sandboxes share them. */
 export function callCostsOf(
   on: readonly Run[],
   off: readonly Run[],
   { idle, lone }: FixedCosts,
   parts: number,
+  shares: SplitShares | undefined,
 ): CallCosts {
   const node = nodeCostOf(on, idle);
   const beyondLone = (field: keyof SeatCost): number =>
     Math.max(0, node[field] - lone[field] / groupCallsOf(on));
   const callsWithin = (limit: 'fuel' | 'rowBytes' | 'lineBytes'): number =>
     (Number(largeGroupLimits[limit]) * executedCalls(off)) / totalOf(off, limit);
+  const serialMs = totalOf(off, 'serialMs') / totalOf(off, 'serialCalls');
+  const usesLanes = totalOf(on, 'mergedCalls') > 0;
+  const splitCosts = (): Pick<CallCosts, 'partMs' | 'mergeMs'> => {
+    if (usesLanes)
+      return {
+        partMs: totalOf(on, 'partMs') / totalOf(on, 'partCalls'),
+        mergeMs: totalOf(on, 'mergedMs') / totalOf(on, 'mergedCalls'),
+      };
+    if (shares === undefined)
+      throw new Error('no call was split, so the capacity needs the section `cores`');
+    return { partMs: shares.part * serialMs, mergeMs: shares.merge * serialMs };
+  };
   return {
-    serialMs: totalOf(off, 'serialMs') / totalOf(off, 'serialCalls'),
-    partMs: totalOf(on, 'partMs') / totalOf(on, 'partCalls'),
-    mergeMs: totalOf(on, 'mergedMs') / totalOf(on, 'mergedCalls'),
+    serialMs,
+    usesLanes,
+    ...splitCosts(),
     votingMs: beyondLone('votingMs'),
     threadsMs: beyondLone('threadsMs'),
     parts,
@@ -110,8 +127,8 @@ export function callCostsOf(
   };
 }
 
-function lanesOf(seats: number, parts: number): number {
-  if (seats === 1) return 1;
+function lanesOf(seats: number, { parts, usesLanes }: CallCosts): number {
+  if (!usesLanes || seats === 1) return 1;
   return Math.min(planOf(terms, seats, 0).lanesMax, groupLaneCountMax, parts);
 }
 
@@ -122,7 +139,7 @@ export function capacityOf(
   maySplit = true,
 ): Capacity {
   const sandboxes = Math.ceil(cores);
-  const width = lanesOf(seats, costs.parts) * sandboxes;
+  const width = lanesOf(seats, costs) * sandboxes;
   const isSplit = maySplit && width > 1;
   const busiestShare = Math.ceil(costs.parts / width) / costs.parts;
   const times: [Limit, number][] = [
@@ -149,7 +166,7 @@ export function capacityGrid(
         const { rate, limit } = capacityOf(costs, { ...group, cores });
         return `${formatNumber(Number(rate.toPrecision(2)))} ${limit[0]!.toUpperCase()}`;
       });
-      return [name, `${seats}`, `${lanesOf(seats, costs.parts)}`, ...cells];
+      return [name, `${seats}`, `${lanesOf(seats, costs)}`, ...cells];
     }),
   );
   const cores = coreCounts.map((count) => (count === 1 ? '1 core' : `${count}`));

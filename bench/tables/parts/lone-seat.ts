@@ -32,7 +32,7 @@ import {
   TableHistory,
 } from '../../../test/support/tables/lone-keeper.ts';
 import type { Row } from '../../support/benchmark.ts';
-import { processesBelow } from '../../support/measure.ts';
+import { cpuBelowMs, processesBelow } from '../../support/measure.ts';
 import { buildDefinition } from '../definition-site.ts';
 import { alternate, roundMs } from '../large-tables.ts';
 import { withCleanup } from '../mirror.ts';
@@ -48,7 +48,13 @@ export const loneGroupCalls = 500;
 const groupsPerSecond = 0.5;
 const { signal } = new AbortController();
 
+/** The sandboxes' processor time in parts and in the merge, as multiples of that of the serial run. */
+export type SplitShares = { readonly part: number; readonly merge: number };
+export type LoneSeatFigures = { readonly row: Row; readonly shares: SplitShares };
+
 type Seat = {
+  /** Totals of the sandboxes' processor time. */
+  readonly spentMs: { parts: number; transact: number };
   readonly store: LoneKeeper;
   readonly history: TableHistory;
   readonly executor: Executor;
@@ -61,7 +67,7 @@ function pin(cores: string): void {
 }
 
 async function runOnSeat(
-  { store, history, executor, programPath }: Seat,
+  { spentMs, store, history, executor, programPath }: Seat,
   log: GroupLog,
 ): Promise<GroupResult> {
   const stored = storedTransactions(executor, signal);
@@ -99,11 +105,18 @@ async function runOnSeat(
   };
   const work = runGroup(log);
   let next = work.next();
-  while (!next.done) next = work.next(await answer(next.value));
+  while (!next.done) {
+    const { kind } = next.value;
+    const isInSandbox = kind === 'parts' || kind === 'transact';
+    if (isInSandbox) spentMs[kind] -= cpuBelowMs();
+    const reply = await answer(next.value);
+    if (isInSandbox) spentMs[kind] += cpuBelowMs();
+    next = work.next(reply);
+  }
   return next.value;
 }
 
-export function loneSeatRow(runs: number): Promise<Row> {
+export function measureLoneSeat(runs: number): Promise<LoneSeatFigures> {
   return withCleanup(async (cleanup, { directory }) => {
     const { state, table } = await openInMemory(definition);
     await loadTpcc(table, tpccScale);
@@ -139,11 +152,12 @@ export function loneSeatRow(runs: number): Promise<Row> {
     const open = async (name: string, cores: readonly number[]) => {
       const executor = await createExecutor({ children: cores.length, readable, tableReadable });
       cleanup.push(executor.close);
+      const spentMs = { parts: 0, transact: 0 };
       const measure = async (): Promise<number> => {
         pin(cores.join());
         const startMs = performance.now();
         for (const [at, { log, refused }] of groups.entries()) {
-          const result = await runOnSeat({ store, history, executor, programPath }, log);
+          const result = await runOnSeat({ spentMs, store, history, executor, programPath }, log);
           checkGroup(log, result, refused);
           roots[at] ??= result.root;
           if (!sameBytes(roots[at], result.root)) throw new Error('the parts have changed a root');
@@ -151,10 +165,16 @@ export function loneSeatRow(runs: number): Promise<Row> {
         return (1_000 * groups.length * loneGroupCalls) / (performance.now() - startMs);
       };
       await measure();
-      return { name, measure };
+      Object.assign(spentMs, { parts: 0, transact: 0 });
+      return { name, measure, spentMs };
     };
     const one = await open('one core', [0]);
     const two = await open('two cores', [0, 1]);
-    return (await alternate('one seat alone on two cores, TPC-C', '/s', runs, [two, one]))[0]!;
+    const [row] = await alternate('one seat alone on two cores, TPC-C', '/s', runs, [two, one]);
+    const serialMs = one.spentMs.transact;
+    return {
+      row: row!,
+      shares: { part: two.spentMs.parts / serialMs, merge: two.spentMs.transact / serialMs },
+    };
   });
 }

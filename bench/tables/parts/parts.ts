@@ -28,7 +28,7 @@ import {
   totalMs,
 } from './capacity.ts';
 import { conflictRows } from './conflicts.ts';
-import { loneGroupCalls, loneSeatRow } from './lone-seat.ts';
+import { type LoneSeatFigures, loneGroupCalls, measureLoneSeat } from './lone-seat.ts';
 import {
   type NetworkShape,
   openProbedNetwork,
@@ -45,8 +45,6 @@ import { type WorkloadKind, workloads } from './workloads.ts';
 const turns = [[0, 1], [2, 3], [4, 5], []];
 const cappedSix: NetworkShape = { seats: 6, cores: ['0', '1', '0', '1', '0', '1'], turns };
 const share = 1 / turns.length;
-/** A capped group takes several seconds. */
-const cappedRoundMs = 2 * roundMs;
 const seatCounts = [4, 16, 64, 256];
 /** The smallest network that `large` simulates. Smaller ones get the cost of six real validators. */
 const simulatedSeatsMin = 7;
@@ -63,20 +61,14 @@ type LoadedTable = Readonly<Record<Splitting, Series>> & {
   readonly fixedCosts: () => Promise<FixedCosts>;
   readonly check: () => Promise<void>;
 };
-/** Runs that the computed rates are checked against. */
-type Measured = {
+/** A table on the capped validators. */
+type Measured = Readonly<Record<Splitting, readonly Run[]>> & {
   readonly what: string;
   readonly kind: WorkloadKind;
-  readonly splitting: Splitting;
   readonly fixed: FixedCosts;
-  readonly runs: readonly Run[];
 };
 /** What the earlier sections leave for the capacity. */
-type Findings = {
-  readonly costs: Map<string, CallCosts>;
-  readonly measured: Measured[];
-  loneSeat?: Row;
-};
+type Findings = { readonly measured: Measured[]; loneSeat?: LoneSeatFigures };
 type Section = (effort: Effort, findings: Findings) => Promise<{ rows: Row[]; grid?: Grid }>;
 
 async function openLoaded(
@@ -121,30 +113,22 @@ async function compare(
   return { ...row!, note: `goal: ${goal}; ${percent}% of calls split` };
 }
 
-function sixValidators(kind: WorkloadKind, goal: number): Section {
-  return (effort, { costs, measured }) =>
+function sixValidators(kind: WorkloadKind, goal: number, ms: number): Section {
+  return (effort, { measured }) =>
     withCleanup(async (cleanup) => {
-      const table = await openLoaded(
-        await openProbedNetwork(cappedSix, cleanup),
-        kind,
-        cappedRoundMs,
-      );
+      const table = await openLoaded(await openProbedNetwork(cappedSix, cleanup), kind, ms);
       const what = `six capped validators, ${kind.name}`;
       const row = await compare(what, goal, effort.runs(3), table);
       const fixed = await table.fixedCosts();
       await table.check();
-      costs.set(kind.name, callCostsOf(table.on.runs, table.off.runs, fixed, kind.parts));
-      for (const splitting of ['on', 'off'] as const) {
-        const { runs } = table[splitting];
-        measured.push({ what: `${what}, ${splitting}`, kind, splitting, fixed, runs });
-      }
+      measured.push({ what, kind, fixed, on: table.on.runs, off: table.off.runs });
       return { rows: [row] };
     });
 }
 
 const oneSeat: Section = async (effort, findings) => {
-  findings.loneSeat = await loneSeatRow(effort.runs(3));
-  return { rows: [{ ...findings.loneSeat, note: 'goal: 1.3' }] };
+  findings.loneSeat = await measureLoneSeat(effort.runs(3));
+  return { rows: [{ ...findings.loneSeat.row, note: 'goal: 1.3' }] };
 };
 
 const fourValidators: Section = (effort) =>
@@ -159,20 +143,18 @@ const fourValidators: Section = (effort) =>
     return { rows };
   });
 
-function checkRow({ what, kind, splitting, fixed, runs }: Measured, costs: Findings['costs']): Row {
+function checkRow(table: Measured, splitting: Splitting, costs: CallCosts): Row {
+  const { what, fixed, [splitting]: runs } = table;
   const computed = runs.map((run) => {
     const group = {
       groupCalls: groupCallsOf([run]),
       consensusMs: totalMs(fixed.lone),
       idleShare: totalMs(fixed.idle),
     };
-    return capacityOf(
-      costs.get(kind.name)!,
-      { seats: cappedSix.seats, cores: share, ...group },
-      splitting === 'on',
-    ).rate;
+    return capacityOf(costs, { seats: cappedSix.seats, cores: share, ...group }, splitting === 'on')
+      .rate;
   });
-  return paired(`computed: ${what}`, '/s', computed, {
+  return paired(`computed: ${what}, ${splitting}`, '/s', computed, {
     name: 'measured',
     values: runs.map(rateOfRun),
   });
@@ -204,8 +186,14 @@ function costRow(name: string, costs: CallCosts): Row {
 }
 
 /** A group's cost among six real validators is scaled by that of a block among simulated ones. */
-const capacity: Section = async (_, { costs, measured, loneSeat }) => {
-  if (costs.size === 0) throw new Error('the capacity needs the costs of `loop` or `tpcc`');
+const capacity: Section = async (_, { measured, loneSeat }) => {
+  if (measured.length === 0) throw new Error('the capacity needs the section `loop` or `tpcc`');
+  const costs = new Map(
+    measured.map(({ kind, on, off, fixed }) => [
+      kind.name,
+      callCostsOf(on, off, fixed, kind.parts, loneSeat?.shares),
+    ]),
+  );
   const groupMs = mean(measured.map(({ fixed }) => totalMs(fixed.lone)));
   const idleShare = mean(measured.map(({ fixed }) => totalMs(fixed.idle)));
   const blockMs = (seats: number): Promise<number> =>
@@ -225,16 +213,21 @@ const capacity: Section = async (_, { costs, measured, loneSeat }) => {
       figure: spread([groupMs]),
       note: `computed for ${scaled.join(', ')}`,
     },
-    ...measured.map((one) => checkRow(one, costs)),
+    ...measured.flatMap((one) =>
+      (['on', 'off'] as const).map((splitting) =>
+        checkRow(one, splitting, costs.get(one.kind.name)!),
+      ),
+    ),
   ];
   const tpccCosts = costs.get(workloads.tpcc.name);
-  if (loneSeat && tpccCosts) rows.push(loneCheckRow(loneSeat, tpccCosts));
+  if (loneSeat && tpccCosts) rows.push(loneCheckRow(loneSeat.row, tpccCosts));
   return { rows, grid: capacityGrid(costs, networks) };
 };
 
 const sections: Readonly<Record<string, Section>> = {
-  loop: sixValidators(workloads.loop, 2),
-  tpcc: sixValidators(workloads.tpcc, 1.3),
+  // A group of the loop takes seven seconds without splitting.
+  loop: sixValidators(workloads.loop, 2, 2 * roundMs),
+  tpcc: sixValidators(workloads.tpcc, 1.3, roundMs),
   conflicts: async (effort) => ({ rows: await conflictRows(effort.runs(5)) }),
   cores: oneSeat,
   uncapped: fourValidators,
@@ -245,7 +238,7 @@ export const parts: Benchmark = {
   name: 'parts',
   question: "How much do more validators and cores add to one table's capacity?",
   run: async (effort) => {
-    const findings: Findings = { costs: new Map(), measured: [] };
+    const findings: Findings = { measured: [] };
     const found = await runSections(sections, (section) => section(effort, findings));
     const grid = found.at(-1)?.grid;
     return { rows: found.flatMap(({ rows }) => rows), ...(grid && { grid }) };
