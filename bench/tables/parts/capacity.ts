@@ -12,11 +12,13 @@ import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
 import { groupLaneCountMax } from '../../../protocol/ledger/tables/group-lanes.ts';
 import { turnLossExponent } from '../../../protocol/ledger/tasks/task.ts';
 import { largeGroupLimits } from '../../../protocol/table/encoding/orders.ts';
+import type { GroupProfile } from '../../../protocol/table/encoding/profile.ts';
+import { isWorthSplitting } from '../../../protocol/table/parts/policy.ts';
 import type { Grid } from '../../support/benchmark.ts';
 import { formatNumber } from '../../support/markdown-table.ts';
-import type { SplitShares } from './lone-seat.ts';
 import type { ProbeCounts } from './probe.ts';
 import { type Run, totalOf } from './probed-network.ts';
+import type { Splitting } from './splitting.ts';
 
 const coreCounts = [1, 2, 4, 8, 16, 32];
 /** The default assurance, for a table that is a million blocks old. */
@@ -41,8 +43,8 @@ export type CallCosts = SeatCost & {
   readonly partMs: number;
   readonly mergeMs: number;
   readonly parts: number;
-  /** Whether the ledger gives these calls to other lanes. */
-  readonly usesLanes: boolean;
+  /** For the policy. It has no conflicts, because their cost is in `mergeMs`. */
+  readonly profile: GroupProfile;
   /** The calls of a group that reaches one of its limits. */
   readonly groupCallsMax: number;
 };
@@ -58,7 +60,7 @@ export type Deployment = {
 };
 
 type Limit = 'execution' | 'merge' | 'node' | 'consensus';
-type Capacity = { readonly rate: number; readonly limit: Limit };
+type Capacity = { readonly rate: number; readonly limit: Limit; readonly lanes: number };
 
 const callsOf = (runs: readonly Run[]): number => runs.reduce((sum, run) => sum + run.calls, 0);
 
@@ -91,35 +93,31 @@ export function nodeCostOf(runs: readonly Run[], idle: SeatCost): SeatCost {
   return { votingMs, threadsMs: perCall('processMs', 'laneProcessMs', totalMs(idle)) - votingMs };
 }
 
-/** @param shares - For calls that the runs have not split, because only a seat's own sandboxes share them. */
+/** @throws if no call was split */
 export function callCostsOf(
   on: readonly Run[],
   off: readonly Run[],
   { idle, lone }: FixedCosts,
   parts: number,
-  shares: SplitShares | undefined,
 ): CallCosts {
   const node = nodeCostOf(on, idle);
   const beyondLone = (field: keyof SeatCost): number =>
     Math.max(0, node[field] - lone[field] / groupCallsOf(on));
   const callsWithin = (limit: 'fuel' | 'rowBytes' | 'lineBytes'): number =>
     (Number(largeGroupLimits[limit]) * executedCalls(off)) / totalOf(off, limit);
-  const serialMs = totalOf(off, 'serialMs') / totalOf(off, 'serialCalls');
-  const usesLanes = totalOf(on, 'mergedCalls') > 0;
-  const splitCosts = (): Pick<CallCosts, 'partMs' | 'mergeMs'> => {
-    if (usesLanes)
-      return {
-        partMs: totalOf(on, 'partMs') / totalOf(on, 'partCalls'),
-        mergeMs: totalOf(on, 'mergedMs') / totalOf(on, 'mergedCalls'),
-      };
-    if (shares === undefined)
-      throw new Error('no call was split, so the capacity needs the section `cores`');
-    return { partMs: shares.part * serialMs, mergeMs: shares.merge * serialMs };
-  };
+  if (totalOf(on, 'mergedCalls') === 0)
+    throw new Error('no call was split, so its cost is unknown');
   return {
-    serialMs,
-    usesLanes,
-    ...splitCosts(),
+    serialMs: totalOf(off, 'serialMs') / totalOf(off, 'serialCalls'),
+    partMs: totalOf(on, 'partMs') / totalOf(on, 'partCalls'),
+    mergeMs: totalOf(on, 'mergedMs') / totalOf(on, 'mergedCalls'),
+    profile: {
+      calls: totalOf(off, 'sampledCalls'),
+      fuel: BigInt(totalOf(off, 'sampledFuel')),
+      reads: totalOf(off, 'sampledReads'),
+      conflicts: 0,
+      keys: [],
+    },
     votingMs: beyondLone('votingMs'),
     threadsMs: beyondLone('threadsMs'),
     parts,
@@ -127,20 +125,22 @@ export function callCostsOf(
   };
 }
 
-function lanesOf(seats: number, { parts, usesLanes }: CallCosts): number {
-  if (!usesLanes || seats === 1) return 1;
-  return Math.min(planOf(terms, seats, 0).lanesMax, groupLaneCountMax, parts);
-}
-
-/** Calls a second, and the largest of the four times. */
+/** Calls a second, the largest of the four times, and the lanes that a group gets. */
 export function capacityOf(
   costs: CallCosts,
   { seats, cores, groupCalls, consensusMs, idleShare }: Deployment,
-  maySplit = true,
+  splitting: Splitting,
 ): Capacity {
+  const isSplitAmong = (width: number): boolean =>
+    splitting === 'on'
+      ? isWorthSplitting(costs.profile, { calls: Math.round(groupCalls), width })
+      : splitting === 'forced' && width > 1;
+  const planned = seats === 1 ? 1 : planOf(terms, seats, 0).lanesMax;
+  const lanesMax = Math.min(planned, groupLaneCountMax, costs.parts);
+  const lanes = isSplitAmong(lanesMax) ? lanesMax : 1;
   const sandboxes = Math.ceil(cores);
-  const width = lanesOf(seats, costs) * sandboxes;
-  const isSplit = maySplit && width > 1;
+  const isSplit = lanes > 1 || isSplitAmong(Math.min(sandboxes, costs.parts));
+  const width = lanes * sandboxes;
   const busiestShare = Math.ceil(costs.parts / width) / costs.parts;
   const times: [Limit, number][] = [
     ['execution', isSplit ? busiestShare * costs.partMs : costs.serialMs],
@@ -150,7 +150,7 @@ export function capacityOf(
   ];
   const callMs = times.reduce((sum, [, ms]) => sum + ms, 0);
   const [limit] = times.reduce((most, one) => (one[1] > most[1] ? one : most));
-  return { rate: (1_000 * Math.min(1, cores - idleShare)) / callMs, limit };
+  return { rate: (1_000 * Math.min(1, cores - idleShare)) / callMs, limit, lanes };
 }
 
 /** @param networks - Their groups are full. */
@@ -162,11 +162,12 @@ export function capacityGrid(
     networks.map((network) => {
       const { seats } = network;
       const group = { ...network, groupCalls: costs.groupCallsMax };
-      const cells = coreCounts.map((cores) => {
-        const { rate, limit } = capacityOf(costs, { ...group, cores });
-        return `${formatNumber(Number(rate.toPrecision(2)))} ${limit[0]!.toUpperCase()}`;
-      });
-      return [name, `${seats}`, `${lanesOf(seats, costs)}`, ...cells];
+      const all = coreCounts.map((cores) => capacityOf(costs, { ...group, cores }, 'on'));
+      const cells = all.map(
+        ({ rate, limit }) =>
+          `${formatNumber(Number(rate.toPrecision(2)))} ${limit[0]!.toUpperCase()}`,
+      );
+      return [name, `${seats}`, `${all[0]!.lanes}`, ...cells];
     }),
   );
   const cores = coreCounts.map((count) => (count === 1 ? '1 core' : `${count}`));

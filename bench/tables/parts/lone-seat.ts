@@ -32,7 +32,7 @@ import {
   TableHistory,
 } from '../../../test/support/tables/lone-keeper.ts';
 import type { Row } from '../../support/benchmark.ts';
-import { cpuBelowMs, processesBelow } from '../../support/measure.ts';
+import { processesBelow } from '../../support/measure.ts';
 import { buildDefinition } from '../definition-site.ts';
 import { alternate, roundMs } from '../large-tables.ts';
 import { withCleanup } from '../mirror.ts';
@@ -41,6 +41,7 @@ import { hasId, isInvalid, loadTpcc, tpccFolder } from '../tpcc/tpcc.ts';
 import { mix } from '../tpcc/workload.ts';
 import { checkGroup, groupOfCalls, openInMemory } from './memory-groups.ts';
 import { versions } from './probed-network.ts';
+import { setSplitting } from './splitting.ts';
 import { tpccScale } from './workloads.ts';
 
 export const loneGroupCalls = 500;
@@ -48,13 +49,7 @@ export const loneGroupCalls = 500;
 const groupsPerSecond = 0.5;
 const { signal } = new AbortController();
 
-/** The sandboxes' processor time in parts and in the merge, as multiples of that of the serial run. */
-export type SplitShares = { readonly part: number; readonly merge: number };
-export type LoneSeatFigures = { readonly row: Row; readonly shares: SplitShares };
-
 type Seat = {
-  /** Totals of the sandboxes' processor time. */
-  readonly spentMs: { parts: number; transact: number };
   readonly store: LoneKeeper;
   readonly history: TableHistory;
   readonly executor: Executor;
@@ -67,7 +62,7 @@ function pin(cores: string): void {
 }
 
 async function runOnSeat(
-  { spentMs, store, history, executor, programPath }: Seat,
+  { store, history, executor, programPath }: Seat,
   log: GroupLog,
 ): Promise<GroupResult> {
   const stored = storedTransactions(executor, signal);
@@ -105,18 +100,11 @@ async function runOnSeat(
   };
   const work = runGroup(log);
   let next = work.next();
-  while (!next.done) {
-    const { kind } = next.value;
-    const isInSandbox = kind === 'parts' || kind === 'transact';
-    if (isInSandbox) spentMs[kind] -= cpuBelowMs();
-    const reply = await answer(next.value);
-    if (isInSandbox) spentMs[kind] += cpuBelowMs();
-    next = work.next(reply);
-  }
+  while (!next.done) next = work.next(await answer(next.value));
   return next.value;
 }
 
-export function measureLoneSeat(runs: number): Promise<LoneSeatFigures> {
+export function loneSeatRow(runs: number): Promise<Row> {
   return withCleanup(async (cleanup, { directory }) => {
     const { state, table } = await openInMemory(definition);
     await loadTpcc(table, tpccScale);
@@ -134,6 +122,8 @@ export function measureLoneSeat(runs: number): Promise<LoneSeatFigures> {
       readFileSync('/proc/self/status', 'utf8'),
     )![1]!;
     cleanup.push(() => pin(allowed));
+    setSplitting('forced');
+    cleanup.push(() => setSplitting('on'));
     const next = mix(tpccScale, 1);
     const groups = Array.from({ length: Math.ceil((groupsPerSecond * roundMs) / 1_000) }, () => {
       const calls = Array.from({ length: loneGroupCalls }, next);
@@ -152,12 +142,11 @@ export function measureLoneSeat(runs: number): Promise<LoneSeatFigures> {
     const open = async (name: string, cores: readonly number[]) => {
       const executor = await createExecutor({ children: cores.length, readable, tableReadable });
       cleanup.push(executor.close);
-      const spentMs = { parts: 0, transact: 0 };
       const measure = async (): Promise<number> => {
         pin(cores.join());
         const startMs = performance.now();
         for (const [at, { log, refused }] of groups.entries()) {
-          const result = await runOnSeat({ spentMs, store, history, executor, programPath }, log);
+          const result = await runOnSeat({ store, history, executor, programPath }, log);
           checkGroup(log, result, refused);
           roots[at] ??= result.root;
           if (!sameBytes(roots[at], result.root)) throw new Error('the parts have changed a root');
@@ -165,16 +154,12 @@ export function measureLoneSeat(runs: number): Promise<LoneSeatFigures> {
         return (1_000 * groups.length * loneGroupCalls) / (performance.now() - startMs);
       };
       await measure();
-      Object.assign(spentMs, { parts: 0, transact: 0 });
-      return { name, measure, spentMs };
+      return { name, measure };
     };
     const one = await open('one core', [0]);
     const two = await open('two cores', [0, 1]);
-    const [row] = await alternate('one seat alone on two cores, TPC-C', '/s', runs, [two, one]);
-    const serialMs = one.spentMs.transact;
-    return {
-      row: row!,
-      shares: { part: two.spentMs.parts / serialMs, merge: two.spentMs.transact / serialMs },
-    };
+    return (
+      await alternate('one seat alone on two cores, TPC-C, forced', '/s', runs, [two, one])
+    )[0]!;
   });
 }

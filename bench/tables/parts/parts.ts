@@ -28,17 +28,17 @@ import {
   totalMs,
 } from './capacity.ts';
 import { conflictRows } from './conflicts.ts';
-import { type LoneSeatFigures, loneGroupCalls, measureLoneSeat } from './lone-seat.ts';
+import { loneGroupCalls, loneSeatRow } from './lone-seat.ts';
 import {
   type NetworkShape,
   openProbedNetwork,
   type ProbedNetwork,
   type Run,
   rateOfRun,
-  type Splitting,
   totalOf,
   versions,
 } from './probed-network.ts';
+import type { Splitting } from './splitting.ts';
 import { type WorkloadKind, workloads } from './workloads.ts';
 
 /** The empty turn leaves time for the client. */
@@ -53,33 +53,36 @@ const blockEffort: Effort = { runs: (full) => full };
 
 /** The runs of one table with one setting. */
 type Series = {
-  readonly name: string;
+  readonly name: Splitting;
   readonly runs: Run[];
   readonly measure: () => Promise<number>;
 };
-type LoadedTable = Readonly<Record<Splitting, Series>> & {
+type LoadedTable = {
+  readonly on: Series;
+  readonly off: Series;
   readonly fixedCosts: () => Promise<FixedCosts>;
   readonly check: () => Promise<void>;
 };
 /** A table on the capped validators. */
-type Measured = Readonly<Record<Splitting, readonly Run[]>> & {
+type Measured = Pick<LoadedTable, 'on' | 'off'> & {
   readonly what: string;
   readonly kind: WorkloadKind;
   readonly fixed: FixedCosts;
 };
 /** What the earlier sections leave for the capacity. */
-type Findings = { readonly measured: Measured[]; loneSeat?: LoneSeatFigures };
+type Findings = { readonly measured: Measured[]; loneSeat?: Row };
 type Section = (effort: Effort, findings: Findings) => Promise<{ rows: Row[]; grid?: Grid }>;
 
 async function openLoaded(
   network: ProbedNetwork,
   kind: WorkloadKind,
-  ms = roundMs,
+  ms: number,
+  on: Splitting = 'on',
 ): Promise<LoadedTable> {
   const { call, check } = await kind.open(network.site);
   const load = { call, flight: Number(process.env.BENCH_FLIGHT ?? kind.flight), ms };
   // Every seat compiles the program, and the writer learns the size of an order.
-  await network.run('on', { ...load, ms: roundMs / 2 }, false);
+  await network.run(on, { ...load, ms: roundMs / 2 }, false);
   const series = (splitting: Splitting): Series => {
     const runs: Run[] = [];
     const measure = async (): Promise<number> => {
@@ -95,7 +98,7 @@ async function openLoaded(
     const writes = await network.run('on', { call, flight: 1, ms: roundMs / 4 }, false);
     return { idle, lone: nodeCostOf([writes], idle) };
   };
-  return { on: series('on'), off: series('off'), fixedCosts, check };
+  return { on: series(on), off: series('off'), fixedCosts, check };
 }
 
 /** @throws if the probe has not switched splitting off */
@@ -113,48 +116,47 @@ async function compare(
   return { ...row!, note: `goal: ${goal}; ${percent}% of calls split` };
 }
 
-function sixValidators(kind: WorkloadKind, goal: number, ms: number): Section {
+function sixValidators(kind: WorkloadKind, goal: number, ms: number, on?: Splitting): Section {
   return (effort, { measured }) =>
     withCleanup(async (cleanup) => {
-      const table = await openLoaded(await openProbedNetwork(cappedSix, cleanup), kind, ms);
+      const table = await openLoaded(await openProbedNetwork(cappedSix, cleanup), kind, ms, on);
       const what = `six capped validators, ${kind.name}`;
-      const row = await compare(what, goal, effort.runs(3), table);
+      const row = await compare(on ? `${what}, ${on}` : what, goal, effort.runs(3), table);
       const fixed = await table.fixedCosts();
       await table.check();
-      measured.push({ what, kind, fixed, on: table.on.runs, off: table.off.runs });
+      measured.push({ what, kind, fixed, on: table.on, off: table.off });
       return { rows: [row] };
     });
 }
 
 const oneSeat: Section = async (effort, findings) => {
-  findings.loneSeat = await measureLoneSeat(effort.runs(3));
-  return { rows: [{ ...findings.loneSeat.row, note: 'goal: 1.3' }] };
+  findings.loneSeat = await loneSeatRow(effort.runs(3));
+  return { rows: [{ ...findings.loneSeat, note: 'goal: 1.3' }] };
 };
 
 const fourValidators: Section = (effort) =>
   withCleanup(async (cleanup) => {
     const network = await openProbedNetwork({ seats: 4, cores: [] }, cleanup);
     const rows: Row[] = [];
-    for (const kind of [workloads.payments, workloads.tpcc, workloads.conflictingLoop]) {
-      const table = await openLoaded(network, kind);
+    const { payments, tpcc, loop, conflictingLoop } = workloads;
+    for (const kind of [payments, tpcc, loop, conflictingLoop]) {
+      const table = await openLoaded(network, kind, 0.75 * roundMs);
       rows.push(await compare(`four validators, ${kind.name}`, 0.9, effort.runs(3), table));
       await table.check();
     }
     return { rows };
   });
 
-function checkRow(table: Measured, splitting: Splitting, costs: CallCosts): Row {
-  const { what, fixed, [splitting]: runs } = table;
+function checkRow({ what, fixed }: Measured, { name, runs }: Series, costs: CallCosts): Row {
   const computed = runs.map((run) => {
     const group = {
       groupCalls: groupCallsOf([run]),
       consensusMs: totalMs(fixed.lone),
       idleShare: totalMs(fixed.idle),
     };
-    return capacityOf(costs, { seats: cappedSix.seats, cores: share, ...group }, splitting === 'on')
-      .rate;
+    return capacityOf(costs, { seats: cappedSix.seats, cores: share, ...group }, name).rate;
   });
-  return paired(`computed: ${what}, ${splitting}`, '/s', computed, {
+  return paired(`computed: ${what}, ${name}`, '/s', computed, {
     name: 'measured',
     values: runs.map(rateOfRun),
   });
@@ -162,8 +164,11 @@ function checkRow(table: Measured, splitting: Splitting, costs: CallCosts): Row 
 
 function loneCheckRow({ against }: Row, costs: CallCosts): Row {
   const rateOn = (cores: number): number =>
-    capacityOf(costs, { seats: 1, cores, groupCalls: loneGroupCalls, consensusMs: 0, idleShare: 0 })
-      .rate;
+    capacityOf(
+      costs,
+      { seats: 1, cores, groupCalls: loneGroupCalls, consensusMs: 0, idleShare: 0 },
+      'forced',
+    ).rate;
   const measured = { name: 'measured', values: [against!.ratio.median] };
   return paired(
     'computed: one seat, two cores against one',
@@ -191,7 +196,7 @@ const capacity: Section = async (_, { measured, loneSeat }) => {
   const costs = new Map(
     measured.map(({ kind, on, off, fixed }) => [
       kind.name,
-      callCostsOf(on, off, fixed, kind.parts, loneSeat?.shares),
+      callCostsOf(on.runs, off.runs, fixed, kind.parts),
     ]),
   );
   const groupMs = mean(measured.map(({ fixed }) => totalMs(fixed.lone)));
@@ -214,20 +219,18 @@ const capacity: Section = async (_, { measured, loneSeat }) => {
       note: `computed for ${scaled.join(', ')}`,
     },
     ...measured.flatMap((one) =>
-      (['on', 'off'] as const).map((splitting) =>
-        checkRow(one, splitting, costs.get(one.kind.name)!),
-      ),
+      [one.on, one.off].map((series) => checkRow(one, series, costs.get(one.kind.name)!)),
     ),
   ];
   const tpccCosts = costs.get(workloads.tpcc.name);
-  if (loneSeat && tpccCosts) rows.push(loneCheckRow(loneSeat.row, tpccCosts));
+  if (loneSeat && tpccCosts) rows.push(loneCheckRow(loneSeat, tpccCosts));
   return { rows, grid: capacityGrid(costs, networks) };
 };
 
 const sections: Readonly<Record<string, Section>> = {
   // A group of the loop takes seven seconds without splitting.
   loop: sixValidators(workloads.loop, 2, 2 * roundMs),
-  tpcc: sixValidators(workloads.tpcc, 1.3, roundMs),
+  tpcc: sixValidators(workloads.tpcc, 1.3, roundMs, 'forced'),
   conflicts: async (effort) => ({ rows: await conflictRows(effort.runs(5)) }),
   cores: oneSeat,
   uncapped: fourValidators,

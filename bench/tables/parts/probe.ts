@@ -1,8 +1,8 @@
 /**
- * Lets the benchmark pin a validator process to cores, switch its splitting off, and count its work.
+ * Lets the benchmark pin a validator process to cores, change its splitting, and count its work.
  *
  * The process loads this file with `--import`, and the query of that URL has the `ProbeOptions`. The probe
- * listens on a socket, reads `on` or `off` from each connection, and answers with a `ProbeReport`.
+ * listens on a socket, reads a `Splitting` from each connection, and answers with a `ProbeReport`.
  */
 import { execFileSync } from 'node:child_process';
 import { registerHooks } from 'node:module';
@@ -12,8 +12,9 @@ import { isMainThread } from 'node:worker_threads';
 import type { Executor } from '../../../node/base/interfaces.ts';
 import type { runTableTask } from '../../../node/validator/tables/lane.ts';
 import { callCountOf } from '../../../protocol/table/parts/part.ts';
-import { splitThresholds } from '../../../protocol/table/parts/policy.ts';
+import type { Footprint } from '../../../protocol/table/transact/trace.ts';
 import { cpuBelowMs, selfCpuMs } from '../../support/measure.ts';
+import { type Splitting, setSplitting } from './splitting.ts';
 
 export type ProbeOptions = {
   /** Has a socket for each validator, which is named after its seat. */
@@ -21,6 +22,9 @@ export type ProbeOptions = {
   /** For each seat, a list of cores for `taskset`. Empty to pin nothing. */
   readonly cores: readonly string[];
 };
+
+/** Parsing all footprints would add to the time that is measured. */
+const sampledCount = 8;
 
 const counts = {
   /** Groups that this seat has completed in their own lane. */
@@ -36,6 +40,10 @@ const counts = {
   fuel: 0,
   rowBytes: 0,
   lineBytes: 0,
+  /** What the first calls of each order add to their group's profile. */
+  sampledCalls: 0,
+  sampledFuel: 0,
+  sampledReads: 0,
   /** The time of the voting thread and of all threads while the seat runs a group's own lane. */
   laneVotingMs: 0,
   laneProcessMs: 0,
@@ -83,6 +91,13 @@ function counting(executor: Executor): Executor {
     counts.fuel += Number(outcome.result.used.fuel);
     counts.rowBytes += outcome.result.used.bytes;
     counts.lineBytes += task.lines.reduce((sum, { length }) => sum + length, 0);
+    for (const line of outcome.result.footprints?.slice(0, sampledCount) ?? []) {
+      const footprint = JSON.parse(line) as Footprint;
+      if (footprint === null) continue;
+      counts.sampledCalls++;
+      counts.sampledFuel += Number(footprint[0]);
+      counts.sampledReads += footprint[1].length;
+    }
     return outcome;
   };
   return { ...executor, transact, recordPart };
@@ -120,11 +135,10 @@ function install({ directory, cores }: ProbeOptions, seat: number): void {
       return { ...loaded, source };
     },
   });
-  const { groupFuel } = splitThresholds;
   const server = createServer((socket) =>
     socket.once('data', async (word) => {
       await Promise.allSettled(running);
-      splitThresholds.groupFuel = `${word}` === 'on' ? groupFuel : 2n ** 128n;
+      setSplitting(`${word}` as Splitting);
       sandboxMsSinceLastTask();
       const times = { votingMs: votingMs(), processMs: selfCpuMs(), sandboxMs: sandboxMsBefore };
       const report: ProbeReport = { pid: process.pid, counts: { ...counts, ...times } };

@@ -9,6 +9,7 @@ import { keepUp } from '../../network/load.ts';
 import { whileTakingTurns } from '../../support/pauser.ts';
 import { type DefinitionSite, openDefinitionSite } from '../definition-site.ts';
 import type { ProbeCounts, ProbeOptions, ProbeReport } from './probe.ts';
+import type { Splitting } from './splitting.ts';
 
 export const versions = { name: 'rules 7', root: packageRoot, rules: 7, runtime: 3 };
 
@@ -18,7 +19,6 @@ export type NetworkShape = Pick<ProbeOptions, 'cores'> & {
   readonly turns?: readonly (readonly number[])[];
 };
 
-export type Splitting = 'on' | 'off';
 export type Load = {
   readonly call: () => Promise<unknown>;
   readonly flight: number;
