@@ -2,17 +2,17 @@
 import { useState } from 'preact/hooks';
 import type { DrawnStatus } from '../../../node/api-schema/lane-views.ts';
 import {
+  conflictsText,
   type DrawnValidator,
   isSplitGroup,
   isUncertified,
   type JobSplit,
   partName,
   partsOf,
-  shownLanes,
-  uncertifiedText,
-  conflictsText,
   type SplitLane,
   shortResult,
+  shownLanes,
+  uncertifiedText,
 } from '../../../node/client/split/shapes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
 import { nameText, useAccountName } from '../parts.tsx';
@@ -48,13 +48,15 @@ export function Lanes({ job }: { readonly job: JobSplit }) {
   return (
     <>
       <ul class={lanes.length > 1 ? 'lanes several' : 'lanes'}>
-        {shownLanes(job).slice(0, limit).map((number) => (
-          <li key={number} class={lanes[number]!.result === null ? 'lane' : 'lane accepted'}>
-            {isDivided && <Parts job={job} lane={number} />}
-            <Signers lane={lanes[number]!} />
-            {isUncertified(job, number) && <span class="hint">{uncertifiedText}</span>}
-          </li>
-        ))}
+        {shownLanes(job)
+          .slice(0, limit)
+          .map((number) => (
+            <li key={number} class={lanes[number]!.result === null ? 'lane' : 'lane accepted'}>
+              {isDivided && <Parts job={job} lane={number} />}
+              <Signers lane={lanes[number]!} />
+              {isUncertified(job, number) && <span class="hint">{uncertifiedText}</span>}
+            </li>
+          ))}
       </ul>
       {lanes.length > limit && (
         <button type="button" onClick={() => setLimit(lanes.length)}>
@@ -72,7 +74,8 @@ function Parts({ job, lane }: { readonly job: JobSplit; readonly lane: number })
   const merges = isSplitGroup(job) && lane === 0;
   return (
     <div class="lane-parts">
-      <strong>Lane {lane}</strong> <span class="hint">{merges ? `${count}, and the merge` : count}</span>
+      <strong>Lane {lane}</strong>{' '}
+      <span class="hint">{merges ? `${count}, and the merge` : count}</span>
       <div class="chips" aria-hidden="true">
         {parts.slice(0, shownPartCount).map((part) => (
           <span key={part} class="part">
