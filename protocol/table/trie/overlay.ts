@@ -113,7 +113,7 @@ export class TrieOverlay implements GroupRows {
     return found && this.#keepFound(key, path, found);
   }
 
-  /** Takes a sandbox's word for a row, unless the group knows it. No order has then changed it. */
+  /** Uses a row as a sandbox has reported it, unless the group knows the row. An unknown row is still unchanged. */
   rowReadAs(key: string, value: string, depth: number): TrieRow {
     const known = this.#rows.get(key);
     return (

@@ -41,7 +41,8 @@ async function outcomesOf(seed: number, library: 'valibot' | 'zod', program: Uin
   };
   for (const [at, { sample }] of schemas.entries())
     for (const [turn, twist] of Object.keys(twists).entries()) {
-      const [id, row] = [ids[turn], sample(`given${turn}`)];
+      const id = ids[turn];
+      const row = sample(`given${turn}`);
       await call(`echo${at}`, row);
       await call('get', { at, id });
       await call('insert', { at, id, row });
@@ -171,7 +172,8 @@ test('TPC-C has the replies of runtime 2, for less than half of its fuel', async
     }
     return { replies, fuel };
   };
-  const [second, third] = [await runOn(2), await runOn(3)];
+  const second = await runOn(2);
+  const third = await runOn(3);
   expect(third.replies).toEqual(second.replies);
   expect(third.fuel).toBeLessThan(second.fuel / 2n);
 });

@@ -97,9 +97,9 @@ export function usesAddedLayout(
       Object.values(later.variants)[wire[0]],
     );
   if (before?.kind !== 'struct' || later?.kind !== 'struct') return false;
-  const [old, now] = [before, later].map(({ layouts }) =>
-    layouts.find((one) => Object.keys(one).length === wire.length),
-  );
+  const hasLength = (layout: object): boolean => Object.keys(layout).length === wire.length;
+  const old = before.layouts.find(hasLength);
+  const now = later.layouts.find(hasLength);
   if (old === undefined) return lastFields.includes(Object.keys(now ?? {}).at(-1) ?? '');
   return Object.keys(old).some((name, at) => uses(wire[at], old[name], now?.[name]));
 }
