@@ -181,12 +181,17 @@ describe('the routes', () => {
   const signed = (change: unknown): Uint8Array =>
     encode([[zeros, zeros, 1, 1, 1, [[8, [change]]], 8], new Uint8Array(64)]);
   const at = 'signed transaction.transaction.actions[0].table.change';
-  const fields = `${at}.order: expected an array of length 8 or 9 or 10 [table, tag, lines, fuel, rounds, program, expected, budget, fuelMax, entry], but found an array of length`;
+  const fields = `${at}.order: expected an array of length 8 or 9 or 10 or 11 [table, tag, lines, fuel, rounds, program, expected, budget, fuelMax, entry, hints], but found an array of length`;
 
   test.each([
     ['a missing last field', [6, order.slice(0, -1)], 'SHAPE', `${fields} 7; missing: budget`],
     ['a missing inner field', [6, order.toSpliced(5, 1)], 'SHAPE', 'missing or wrong is program'],
-    ['an unknown field', [6, [...order, 1, 0, 0]], 'SHAPE', 'entries after entry are unknown'],
+    [
+      'an unknown field',
+      [6, [...order, 1, 0, Uint8Array.of(1), 0]],
+      'SHAPE',
+      'entries after hints are unknown',
+    ],
     [
       'an unknown kind',
       [8, order],

@@ -185,7 +185,7 @@ test('a loss during a range query is not reported as a fault of the sandbox', as
     transact: (run: { rows: { rangeInSlices: () => Promise<never> } }) =>
       run.rows.rangeInSlices().catch(() => ({ kind: 'local' })),
   };
-  const outcome = transactInSandbox({ rows } as never, { executor } as never, vi.fn());
+  const outcome = transactInSandbox({ task: {}, rows } as never, { executor } as never, vi.fn());
   await expect(outcome).rejects.toThrow(LostSubtree);
 });
 
