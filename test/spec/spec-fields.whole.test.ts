@@ -46,6 +46,7 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'ended order': ['order in rules 6'],
   terms: ['group log in rules 7', 'terms'],
   result: ['group result in rules 6', 'results', 0],
+  profile: ['group result in rules 7', 'profile'],
   signer: ['block item in rules 4', 'signers', 0],
 };
 
