@@ -20,7 +20,7 @@ import { mark } from '../../assert.ts';
 import { lineFeed } from '../../bytes.ts';
 import type { TableOrder } from '../encoding/orders.ts';
 
-/** The merge takes about a seventh of the serial time, so more parts would gain little. Most lane counts divide it. */
+/** The merge and the hashing are not divided, so more parts would gain little. Most lane counts divide it. */
 export const partCountMax = 24;
 /** Calls without a hint are dealt in runs of this length, so that every prefix of a group is spread evenly. */
 const runLength = 8;
