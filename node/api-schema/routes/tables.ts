@@ -20,12 +20,14 @@ import {
   transitionCostSchema,
   transitionSchema,
 } from '../table-views.ts';
+import { requestSpanCountMax, watchRequestCodec } from '../watched-spans.ts';
 import {
   bytesContent,
   cborBody,
   cborContent,
   cidText,
   countText,
+  heldMsMax,
   hex32,
   jsonAnswer,
   numberText as number,
@@ -75,6 +77,16 @@ const rowMessagesSchema = z
   })
   .openapi('RowMessages');
 export type RowMessagesView = z.infer<typeof rowMessagesSchema>;
+
+const watchNoticeSchema = z
+  .object({
+    /** True if the table has another program, or was deleted. The spans are then not compared. */
+    program: z.boolean(),
+    /** The positions of the request's spans whose rows differ, from 0. */
+    spans: z.array(z.number().int().min(0)).max(requestSpanCountMax),
+  })
+  .openapi('WatchNotice');
+export type WatchNotice = z.infer<typeof watchNoticeSchema>;
 
 const restoreAnswers = jsonAnswer(
   '`available` if a node still has it; otherwise `restored` if the body matches its id, or `lost`.',
@@ -321,6 +333,19 @@ export const tableDeclarations = {
       },
     },
     problems: [404, 409, 429, 503],
+  },
+  tableWatch: {
+    method: 'post',
+    path: '/v1/tables/{address}/watch',
+    summary: 'Waits until some rows or the program of a table in format 2 change (not verified)',
+    params: ofTable,
+    body: cborBody(watchRequestCodec),
+    changesNothing: true,
+    answers: jsonAnswer(
+      `What differs in the latest version. After ${heldMsMax / 1_000} s, the node responds even if nothing does.`,
+      watchNoticeSchema,
+    ),
+    problems: [404, 429, 503],
   },
   restoreTableList: {
     method: 'post',

@@ -5,6 +5,8 @@ import { readSignedReply, requestField } from '../../../protocol/receipt/table/s
 import { messageFuelMax, patchOf, roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
+import { isUnchanged } from '../../api-schema/watched-spans.ts';
+import { abortable } from '../../base/async.ts';
 import { transactionFuel } from '../../base/defaults.ts';
 import type { RequestOutcome } from '../../client/requests/outcome.ts';
 import { markerKeptMs, markerKeyOf, type SignedRequest } from '../../client/requests/request.ts';
@@ -49,6 +51,8 @@ export type MemoryState = {
   version: number;
   /** The last write. Each begins when the one before it has ended. */
   queue: Promise<unknown>;
+  /** Resolves at the next change of the rows or the program. */
+  changed: PromiseWithResolvers<void>;
 };
 
 export function emptyState(
@@ -59,7 +63,14 @@ export function emptyState(
 ): MemoryState {
   const view = new TrieView(separator, null);
   const queue = Promise.resolve();
-  return { clock: { timeMs }, createdMs: timeMs, owner, fuel, program, view, version: 0, queue };
+  const changed = Promise.withResolvers<void>();
+  const clock = { timeMs };
+  return { clock, createdMs: timeMs, owner, fuel, program, view, version: 0, queue, changed };
+}
+
+export function wakeWatchers(state: MemoryState): void {
+  state.changed.resolve();
+  state.changed = Promise.withResolvers();
 }
 
 function noProof(): Promise<never> {
@@ -75,10 +86,12 @@ function hostOf({ view, program: { sandbox } }: MemoryState) {
 /** Returns the new version. */
 function commit(state: MemoryState, { top }: TrieView): number {
   state.view = new TrieView(separator, top);
+  wakeWatchers(state);
   return ++state.version;
 }
 
-function latestVersion({ view, version, clock, createdMs, program }: MemoryState): OpenedVersion {
+function latestVersion(state: MemoryState): OpenedVersion {
+  const { view, version, clock, createdMs, program } = state;
   return {
     version,
     timeMs: clock.timeMs,
@@ -88,6 +101,12 @@ function latestVersion({ view, version, clock, createdMs, program }: MemoryState
     proveRange: noProof,
     runtime: async () => program.runtime,
     withProgram: (use) => use(program.sandbox),
+    programId: program,
+    isCurrent: true,
+    awaitChange: async (spans, signal) => {
+      while (state.program === program && spans.every((span) => isUnchanged(state.view, span)))
+        await abortable(state.changed.promise, signal);
+    },
   };
 }
 
@@ -176,6 +195,7 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
       if (state.version >= minVersion) return latestVersion(state);
       throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
     },
+    preferNextNode: () => undefined,
     send: async ({ key, message }, deadline) => {
       const line = await beforeWrite(() => {
         checkDeadline(deadline);

@@ -17,7 +17,13 @@ import { checkFields, demand } from '../../definition/checks.ts';
 import type { TableDefinition } from '../../definition/types.ts';
 import { loadProgram } from '../load-program.ts';
 import { testSigner } from '../test-signers.ts';
-import { builtProgram, emptyState, type MemoryProgram, memoryAccess } from './memory-access.ts';
+import {
+  builtProgram,
+  emptyState,
+  type MemoryProgram,
+  memoryAccess,
+  wakeWatchers,
+} from './memory-access.ts';
 import { sourceProgram } from './source-sandbox.ts';
 
 /** The options of {@link memoryTable}. */
@@ -114,6 +120,7 @@ export async function memoryTable<T extends TableDefinition>(
     $clock: state.clock,
     $install: async (next, built = null) => {
       state.program = await metered(next, built);
+      wakeWatchers(state);
       return clientOf(next, writer);
     },
     $fuel: () => fuel,

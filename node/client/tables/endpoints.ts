@@ -14,6 +14,7 @@ import type { RouteDeclaration } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cborType } from '../../api-schema/schemas.ts';
 import { cidView } from '../../api-schema/table-views.ts';
+import { type WatchRequest, watchRequestCodec } from '../../api-schema/watched-spans.ts';
 import { askAnyNode } from '../http/any-node.ts';
 import type { Client } from '../http/http.ts';
 import { call, download, type PageOptions, page, type RouteRequest } from '../http/json-request.ts';
@@ -94,6 +95,8 @@ function plainEndpoints(node: Client, asking: Asking) {
       const request = { ...at(table, { version }), body: queriesCodec.encode(queries) };
       return bytes(routes.tableWitness, request, answerBytesMax);
     },
+    watch: (table: Uint8Array, request: WatchRequest) =>
+      json(routes.tableWatch, { ...at(table, {}), body: watchRequestCodec.encode(request) }),
     restoreList: (table: Uint8Array, version: number, body: Uint8Array) =>
       json(routes.restoreTableList, { ...at(table, { version }), body }),
     restorePage: (table: Uint8Array, version: number, index: number, body: Uint8Array) =>

@@ -1,4 +1,6 @@
 /** What a typed client needs from a table, whether that is on a network or in memory. */
+import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
+import type { WatchedSpan } from '../../api-schema/watched-spans.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { TableBatch, TableMessage } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
@@ -30,6 +32,14 @@ export type OpenedVersion = ReadPoint & {
   readonly runtime: () => Promise<number>;
   /** Lends a sandbox with the program that is installed at this version. */
   readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
+  /** The same for two versions that have the same program. */
+  readonly programId: string | object;
+  /** True for a table in memory, whose version is the latest whatever its time. */
+  readonly isCurrent: boolean;
+  /** Resolves when a span or the program may differ from this version. That is a hint, and proves nothing. */
+  readonly awaitChange: (spans: readonly WatchedSpan[], signal: AbortSignal) => Promise<void>;
+  /** Tells a watcher that the answer depends only on these of the queries that were opened. */
+  readonly narrowReads?: (used: readonly TrieQuery[]) => void;
 };
 
 export type SentCall = Omit<WriteOutcome, 'line' | 'receipt'> & {
@@ -52,6 +62,8 @@ export type TableAccess = {
   readonly writer: string;
   /** Never returns an earlier version than any call of this object has returned before. */
   readonly latest: (recency: RecencyOptions) => Promise<OpenedVersion>;
+  /** Call this if the node proves nothing recent. */
+  readonly preferNextNode: () => void;
   readonly send: (line: TableMessage, options: WriterSendOptions) => Promise<SentCall>;
   /** Sends lines, or a message for each row, to `step`. */
   readonly apply: (

@@ -21,6 +21,7 @@ import type { BulkCallOptions, ReadPoint, RecencyOptions, TicketedOptions } from
 import type { BulkOutcome, ImportedRow } from './bulk-calls.ts';
 import type { OnceOptions, OperationOutcome, SigningOptions } from './calls.ts';
 import type { EventReadOptions, StreamEvent, StreamPage } from './events.ts';
+import type { LiveAnswer, LiveOptions } from './live.ts';
 import type { ProvedValue } from './reads.ts';
 
 /** The codes with which a table can refuse a call. */
@@ -53,7 +54,13 @@ type MethodsByKind<Input, Reply, Refusal> = {
       options?: OutcomeOptions,
     ) => Promise<RequestOutcome<Reply>>;
   };
-  query: (...given: CallArguments<Input, RecencyOptions>) => Promise<ProvedValue<Reply>>;
+  query: {
+    (...given: CallArguments<Input, RecencyOptions>): Promise<ProvedValue<Reply>>;
+    /** Yields the answer, and then each new one. */
+    readonly watch: (
+      ...given: CallArguments<Input, LiveOptions>
+    ) => AsyncIterable<LiveAnswer<Reply>>;
+  };
   bulk: (...given: CallArguments<Input, TicketedOptions>) => Promise<BulkOutcome>;
   import: (
     rows: Streamed<ImportedRow<Input>>,
@@ -74,6 +81,13 @@ type CollectionClient<C extends CollectionDeclaration, Row = SchemaOutput<C['sch
     index: Name,
     ...options: ListArguments<C['indexes'][Name], RecencyOptions>
   ) => Promise<IndexPage<Row> & ReadPoint>;
+  /** Yields the row or null, and then each change. */
+  readonly watch: (id: string, options?: LiveOptions) => AsyncIterable<LiveAnswer<Row | null>>;
+  /** Yields one page of a list, and then each change. */
+  readonly watchList: <Name extends keyof C['indexes'] & string>(
+    index: Name,
+    ...options: ListArguments<C['indexes'][Name], LiveOptions>
+  ) => AsyncIterable<LiveAnswer<IndexPage<Row>>>;
   /** A file for `anwansi verify` that shows the ids of all rows in a group, and that there are no others. */
   readonly proveGroup: (index: keyof C['indexes'], group: IndexGroup) => Promise<Uint8Array>;
   /** The row's key in the table. */
@@ -83,6 +97,8 @@ type CollectionClient<C extends CollectionDeclaration, Row = SchemaOutput<C['sch
 type CounterClient = {
   /** `value` is 0 if nothing has been added. */
   readonly get: (id: string, options?: RecencyOptions) => Promise<ProvedValue<number>>;
+  /** Yields the value, and then each change. */
+  readonly watch: (id: string, options?: LiveOptions) => AsyncIterable<LiveAnswer<number>>;
   /** The counter's key in the table. */
   readonly key: (id: string) => string;
 };
@@ -118,6 +134,6 @@ export type TableClient<T extends TableDefinition> = {
   readonly $address: string;
   /** The public key that this client writes with, in hexadecimal. */
   readonly $writer: string;
-  /** Ends all followers of events and watchers of `$tables`, and resolves when all transactions have their outcome. */
+  /** Ends all watchers and followers of events, and resolves when all transactions have their outcome. */
   readonly $close: () => Promise<void>;
 };

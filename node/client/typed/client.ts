@@ -8,6 +8,7 @@
  * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` the batches that are split.
  * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it, and
  *   `events.ts` follows a stream.
+ * - `watch-methods.ts` makes those reads live, with `live.ts` and `read-set.ts`.
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
 import { demand, taking } from '../../definition/checks.ts';
@@ -41,8 +42,10 @@ import type { TableClient } from './client-types.ts';
 import { collectionOf, counterOf } from './collections.ts';
 import { type EventReadOptions, followEvents, readEvents } from './events.ts';
 import { withHints } from './hints.ts';
+import { liveReads, type WatchRead } from './live.ts';
 import { networkAccess } from './network.ts';
 import { askProgram } from './reads.ts';
+import { collectionWatchers, counterWatchers, queryWatchers } from './watch-methods.ts';
 
 function refusable<Given extends unknown[]>(
   name: string,
@@ -92,6 +95,7 @@ function signedMethod(
 
 function methodOf(
   { rows }: DataDeclaration,
+  live: WatchRead,
   access: TableAccess,
   name: string,
   { kind, input }: TableOperation,
@@ -101,10 +105,11 @@ function methodOf(
       return refusable(name, attemptTransaction.bind(null, access, name));
     case 'signed':
       return signedMethod(access, name, input);
-    case 'query':
-      return takingAtMost(2, name, (query: unknown, recency?: RecencyOptions) =>
-        askProgram(access, { key: name, message: { query } }, recency, rows),
-      );
+    case 'query': {
+      const ask = (query: unknown, recency?: RecencyOptions) =>
+        askProgram(access, { key: name, message: { query } }, recency, rows);
+      return Object.assign(takingAtMost(2, name, ask), queryWatchers(live, name, rows));
+    }
     case 'bulk':
       return takingAtMost(2, name, runBulkOperation.bind(null, access, name));
     case 'import':
@@ -128,15 +133,22 @@ export function typedClient<T extends TableDefinition>(
   closing = new AbortController(),
 ): TableClient<T> {
   const access = withHints(table, operations);
+  const live = liveReads(access, closing.signal);
   const each = <Part>(
     parts: Readonly<Record<string, Part>>,
     open: (access: TableAccess, name: string, part: Part) => object,
   ): object =>
     Object.fromEntries(Object.entries(parts).map(([name, one]) => [name, open(access, name, one)]));
   return {
-    ...each(operations, methodOf.bind(null, data)),
-    $rows: each(data.rows, collectionOf),
-    $counters: each(data.counters ?? {}, counterOf),
+    ...each(operations, methodOf.bind(null, data, live)),
+    $rows: each(data.rows, (_, name, declared) => ({
+      ...collectionOf(access, name, declared),
+      ...collectionWatchers(live, name, declared),
+    })),
+    $counters: each(data.counters ?? {}, (_, name) => ({
+      ...counterOf(access, name),
+      ...counterWatchers(live, name),
+    })),
     $events: each(data.events ?? {}, (_, name) => streamOf(access, name, closing.signal)),
     $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),
     $reindex: takingAtMost(2, '$reindex', buildIndexes.bind(null, access)),

@@ -25,7 +25,7 @@ function refuserOf(name: string): Refuser {
   };
 }
 
-export function counterOf(access: TableAccess, name: string): object {
+export function counterOf(access: TableAccess, name: string) {
   const get = async (id: string, recency?: RecencyOptions) => {
     const key = rowKey(name, id);
     const opened = await openRecent(access, recency);
@@ -40,7 +40,7 @@ export function collectionOf(
   access: TableAccess,
   name: string,
   { schema, indexes }: CollectionDeclaration,
-): object {
+) {
   const refuse = refuserOf(name);
   let values: StoredValues | undefined;
   const read = (key: string, stored: unknown): unknown =>

@@ -1,12 +1,15 @@
 /** Gives a typed client its access to a table on a network. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
+import type { WatchRequest } from '../../api-schema/watched-spans.ts';
+import { wait } from '../../base/async.ts';
 import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { mismatch } from '../http/blob-transfer.ts';
 import { ApiError, isBehind } from '../http/error.ts';
 import type { Recency } from '../http/proved.ts';
+import { nodeListOf } from '../http/transport.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { checkedAnswer } from '../tables/endpoints.ts';
 import { provedRange } from '../tables/read/range.ts';
@@ -17,6 +20,11 @@ import { tableAccountOf } from '../tables/tables.ts';
 import { applyBatch } from '../tables/write/apply.ts';
 import { fetchProgram, programOf } from '../tables/write/entry.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
+
+/** The pause before a node that has too many watchers is asked again. */
+const watchLimitPauseMs = 10_000;
+/** The least time between two requests of a watcher, even if the node answers at once that nothing has changed. */
+const watchPauseMs = 1_000;
 
 function noDefinition(name: string): TableError {
   const message = `the table ${name} needs the program of a definition, and the separator ${separator}`;
@@ -49,6 +57,25 @@ async function fetchDefinition(
   }
 }
 
+async function awaitNotice(
+  { ask, signal, advise }: TableSession,
+  table: Uint8Array,
+  request: WatchRequest,
+): Promise<void> {
+  try {
+    for (;;) {
+      const askedMs = performance.now();
+      const { program, spans } = await ask.watch(table, request);
+      if (program || spans.length > 0) return;
+      await wait(Math.max(0, askedMs + watchPauseMs - performance.now()), signal);
+    }
+  } catch (error) {
+    if (!(error instanceof ApiError && error.code === 'API_WATCH_LIMIT')) throw error;
+    advise?.(`${error.code}: the node has too many watchers, so live answers will be delayed`);
+    await wait(watchLimitPauseMs, signal);
+  }
+}
+
 async function openLatest(
   session: TableSession,
   table: Uint8Array,
@@ -74,6 +101,10 @@ async function openLatest(
     open: remoteTrie(session.ask, table, head),
     proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
     runtime: async () => definitionRuntime((await installed()).bytes),
+    programId: hex(program),
+    isCurrent: false,
+    awaitChange: (spans, signal) =>
+      awaitNotice(withSignal(session, signal), table, { version: head.version, program, spans }),
     withProgram: async (use) => {
       const { bytes } = await installed();
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);
@@ -103,6 +134,7 @@ export async function networkAccess(
     address,
     writer: hex(session.account),
     latest,
+    preferNextNode: () => nodeListOf(session.node)?.moveOn(),
     send: async (line, options) => {
       const outcome = await writer.send(line, options);
       const prove = async (): Promise<Uint8Array> =>

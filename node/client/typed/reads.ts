@@ -86,9 +86,12 @@ export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T
 function lazyRows(version: OpenedVersion, standIns: RowStandIns) {
   const fetched = new Map<string, readonly string[]>();
   const missing = new Map<string, RowRead>();
+  /** The reads of the last run that was not a scouting run. */
+  const used = new Map<string, RowRead>();
   let guessesLeft = guessCountMax;
   const absent = (read: RowRead): readonly string[] => {
     const name = JSON.stringify(read);
+    used.set(name, read);
     if (!fetched.has(name)) missing.set(name, read);
     return fetched.get(name) ?? [];
   };
@@ -106,6 +109,7 @@ function lazyRows(version: OpenedVersion, standIns: RowStandIns) {
     rows: hostRowsOf(absent),
     scoutingRows: hostRowsOf(invented),
     isComplete: (): boolean => missing.size === 0,
+    usedQueries: (): TrieQuery[] => [...used.values()].map(trieQueryOf),
     mayScout: (): boolean => guessesLeft > 0,
     fetchMissing: async (): Promise<void> => {
       const answers = await fetchLines(version, [...missing.values()]);
@@ -114,6 +118,7 @@ function lazyRows(version: OpenedVersion, standIns: RowStandIns) {
         standIns.learn(read, answers[at]!);
       }
       missing.clear();
+      used.clear();
     },
   };
 }
@@ -161,7 +166,7 @@ export async function askProgram<Value>(
 ): Promise<ProvedValue<Value>> {
   const opened = await openRecent(access, recency);
   const task = taskOf(opened, access.writer, line);
-  const { rows, scoutingRows, isComplete, mayScout, fetchMissing } = lazyRows(
+  const { rows, scoutingRows, isComplete, usedQueries, mayScout, fetchMissing } = lazyRows(
     opened,
     rowStandIns(collections),
   );
@@ -186,6 +191,7 @@ export async function askProgram<Value>(
         await fetchMissing();
         continue;
       }
+      opened.narrowReads?.(usedQueries());
       if (ran.result.end !== 'done') break;
       const outcome = parseOutcome(ran.result.outcomes[0]!);
       if (outcome.cause === null) return (outcome.reply as CallReply).reply;

@@ -26,6 +26,8 @@ const messages = {
   API_BODY_CUT: (detail: { bytes: number }) => `the body was cut off after ${detail.bytes} bytes`,
   API_BUSY: (detail: { what: string; retrySeconds: number }) =>
     `this node is at its limit of ${detail.what} at a time`,
+  API_WATCH_LIMIT: (detail: { what: string; retrySeconds: number }) =>
+    `this node is at its limit of ${detail.what}`,
   API_OVERLOADED: (_detail: { retrySeconds: number }) =>
     'the network is overloaded: more than a few seconds of work is queued',
   API_TOO_SLOW: (detail: { what: string }) => `${detail.what} timed out`,
@@ -102,6 +104,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_BODY_TOO_SLOW: 408,
   API_BODY_CUT: 400,
   API_BUSY: 429,
+  API_WATCH_LIMIT: 429,
   API_OVERLOADED: 503,
   API_TOO_SLOW: 504,
   API_KEY_REUSED: 409,

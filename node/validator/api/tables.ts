@@ -53,6 +53,7 @@ import { searchRowMessages } from './row-messages.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, type TableReader, tableAt, tableReader, unknown } from './table-pages.ts';
 import { restoreRoutes, versionRoutes } from './table-versions.ts';
+import { watchRoute } from './table-watchers.ts';
 
 export function tableRoutes(parts: ApiParts): readonly Route[] {
   const reader = tableReader(parts.node);
@@ -64,6 +65,7 @@ export function tableRoutes(parts: ApiParts): readonly Route[] {
     rowRoute(parts, reader),
     ...rowHistoryRoutes(parts, reader),
     ...versionRoutes(parts, reader),
+    watchRoute(parts),
     ...restoreRoutes(parts, reader),
   ];
 }

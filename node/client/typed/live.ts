@@ -1,0 +1,257 @@
+/**
+ * Keeps the answers of a client's watchers up to date.
+ *
+ * A *watcher* has a read, its last outcome, and the spans that it has read (`read-set.ts`). All watchers of a
+ * client share one loop. Each *round* proves the latest version, compares the spans with it, and repeats only
+ * the reads whose spans or program differ.
+ *
+ * Between rounds, one request waits for the node's hint that something has changed. A hint only starts a round
+ * early. Rounds also run without one, and only a round makes an answer fresh. Each consumer decides by its own
+ * timer that its answer is stale, so a request that hangs cannot delay that.
+ */
+import { ProtocolError } from '../../../protocol/errors.ts';
+import { allPaths } from '../../../protocol/table/trie/path.ts';
+import { stallMs } from '../../api-schema/schemas.ts';
+import { isUnchanged, queryOfSpan, requestSpanCountMax } from '../../api-schema/watched-spans.ts';
+import { backoffMs, mapLimit, wait, withTimeout } from '../../base/async.ts';
+import { spanText } from '../../base/text.ts';
+import { checkFields, demand } from '../../definition/checks.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { OpenedVersion, ReadPoint, TableAccess } from './access.ts';
+import {
+  distinctSpans,
+  type RecordedRead,
+  type RepeatableRead,
+  recordRead,
+  withDigests,
+  withSharedView,
+} from './read-set.ts';
+
+/** The options of a watcher. */
+export type LiveOptions = {
+  /** An answer is stale if the block of its last proof is older than this. Default: 20,000. */
+  readonly maxAgeMs?: number | undefined;
+  /** Ends the watcher, without an error. */
+  readonly signal?: AbortSignal | undefined;
+};
+
+/**
+ * A verified answer of a watcher. `version` and `timeMs` are those of its last proof. If the read is refused or
+ * fails, the answer has an `error` instead of a value, and the watcher continues.
+ */
+export type LiveAnswer<Value> = ReadPoint & { readonly isStale: boolean } & (
+    | { readonly value: Value; readonly error: null }
+    | { readonly value: undefined; readonly error: TableError }
+  );
+
+export type WatchRead = (
+  read: RepeatableRead,
+  options?: LiveOptions,
+) => AsyncIterable<LiveAnswer<unknown>>;
+
+const ageLimitsMs = { min: 1_000, max: 3_600_000 };
+/** The pause after a round that has failed or has found only an old block, and the longest after false hints. */
+const retryMs = 1_000;
+const falseHintPauseMs = 50;
+/** A browser has six connections to a node. One waits for hints, and one is left for the page. */
+const concurrentReadCount = 4;
+
+type Watcher = {
+  readonly read: RepeatableRead;
+  readonly maxAgeMs: number;
+  last: (RecordedRead & ReadPoint) | null;
+  /** The time of the last proof by this computer's clock, or of the watcher's start. */
+  freshMs: number;
+  /** Why the last round has not confirmed the answer. */
+  failure: unknown;
+  /** Tells the consumer to look again. */
+  wake: () => void;
+};
+
+/** A node's errors are typed. Any other is a mistake of the caller, which no retry can fix. */
+const isMistake = (failure: unknown): boolean =>
+  failure !== null && !(failure instanceof ProtocolError);
+
+/** Returns whether any read was repeated. */
+async function refresh(
+  access: TableAccess,
+  opened: OpenedVersion,
+  watchers: readonly Watcher[],
+): Promise<boolean> {
+  const { version, timeMs, programId } = opened;
+  const spans = watchers.flatMap(({ last }) => (last && last.version < version ? last.spans : []));
+  const view = spans.length === 0 ? null : await opened.open(spans.map(queryOfSpan));
+  let hasRepeated = false;
+  await mapLimit(watchers, concurrentReadCount, async (watcher) => {
+    const { last } = watcher;
+    const holds =
+      last?.programId === programId &&
+      (last.version === version || last.spans.every((span) => isUnchanged(view!, span)));
+    try {
+      const recorded = holds ? last : await recordRead(access, opened, watcher.read);
+      hasRepeated ||= !holds;
+      watcher.last = { ...recorded, version, timeMs };
+      // If this computer's clock is behind, the same block must not count as new again and again.
+      if (opened.isCurrent) watcher.freshMs = Date.now();
+      else if (timeMs !== last?.timeMs) watcher.freshMs = Math.min(timeMs, Date.now());
+      watcher.failure = null;
+    } catch (error) {
+      watcher.failure = error;
+    }
+    watcher.wake();
+  });
+  return hasRepeated;
+}
+
+async function awaitHint(
+  opened: OpenedVersion,
+  watchers: readonly Watcher[],
+  signal: AbortSignal,
+): Promise<void> {
+  const spans = distinctSpans(
+    watchers.flatMap(({ last, failure }) => (last && failure === null ? last.spans : [])),
+  );
+  // With too many spans for one request, every change of the table is a hint.
+  const isTooMany = spans.length > requestSpanCountMax;
+  await opened.awaitChange(isTooMany ? await withDigests(opened, [allPaths]) : spans, signal);
+}
+
+/** The time until a watcher's proof has half of its permitted age, which leaves time for other nodes. */
+function dueInMs({ freshMs, maxAgeMs }: Watcher): number {
+  return freshMs + maxAgeMs / 2 - Date.now();
+}
+
+type RoundLoop = { readonly wake: () => void; readonly stop: () => void };
+
+function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): RoundLoop {
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  let woken = Promise.withResolvers<void>();
+  /** The request for a hint. It stays valid until a read is repeated. */
+  let listening: AbortController | null = null;
+  let falseHints = 0;
+  let minVersion = 0;
+  const listen = async (opened: OpenedVersion, current: readonly Watcher[]): Promise<void> => {
+    listening?.abort();
+    const own = new AbortController();
+    listening = own;
+    try {
+      if (falseHints > 0) await wait(backoffMs(falseHints, falseHintPauseMs, retryMs), own.signal);
+      await awaitHint(opened, current, own.signal);
+    } catch {
+      // Rounds must then find the changes, as with a node that lacks the route.
+      await wait(retryMs, own.signal).catch(() => undefined);
+    }
+    if (own.signal.aborted) return;
+    listening = null;
+    falseHints++;
+    woken.resolve();
+  };
+  const round = async (): Promise<void> => {
+    const opened = withSharedView(await access.latest({ signal, minVersion }));
+    minVersion = opened.version;
+    const current = [...watchers];
+    const hasRepeated = await refresh(access, opened, current);
+    if (hasRepeated) falseHints = 0;
+    if (!signal.aborted && (hasRepeated || listening === null)) void listen(opened, current);
+  };
+  const run = async (): Promise<void> => {
+    while (!signal.aborted) {
+      woken = Promise.withResolvers();
+      await round().catch((error: unknown) => {
+        for (const watcher of signal.aborted ? [] : watchers) {
+          watcher.failure = error;
+          watcher.wake();
+        }
+      });
+      if (signal.aborted) return;
+      const all = [...watchers];
+      const dueMs = all.reduce((ms, watcher) => Math.min(ms, dueInMs(watcher)), Infinity);
+      if (dueMs <= 0) access.preferNextNode();
+      const hasFailed = all.some(({ failure }) => failure !== null);
+      const pauseMs = hasFailed || dueMs <= 0 ? retryMs : Math.max(dueMs, retryMs / 4);
+      await withTimeout(woken.promise, pauseMs, () => undefined);
+    }
+  };
+  void run();
+  return {
+    wake: () => woken.resolve(),
+    stop: () => {
+      stopping.abort();
+      listening?.abort();
+      woken.resolve();
+    },
+  };
+}
+
+function noAnswer({ maxAgeMs, failure }: Watcher): LiveAnswer<unknown> {
+  const reason = failure instanceof Error ? `: ${failure.message}` : '';
+  const message = `no node has proved an answer within ${spanText(maxAgeMs)}${reason}`;
+  const error = new TableError('TABLE_READ_STALE', message, {}, { cause: failure ?? undefined });
+  return { value: undefined, error, version: 0, timeMs: 0, isStale: true };
+}
+
+/** Looks at the watcher only when the consumer asks, so a slow consumer skips answers. */
+async function* answersOf(
+  watcher: Watcher,
+  signal: AbortSignal,
+): AsyncGenerator<LiveAnswer<unknown>, void> {
+  let shown = { text: '', isStale: false };
+  while (!signal.aborted) {
+    const { last, failure } = watcher;
+    if (isMistake(failure)) throw failure;
+    const leftMs = watcher.freshMs + watcher.maxAgeMs - Date.now();
+    const isStale = leftMs <= 0;
+    const text = last?.text ?? '';
+    if (text !== shown.text || isStale !== shown.isStale) {
+      shown = { text, isStale };
+      yield last === null
+        ? noAnswer(watcher)
+        : { ...last.outcome, version: last.version, timeMs: last.timeMs, isStale };
+      continue;
+    }
+    const woken = Promise.withResolvers<void>();
+    watcher.wake = woken.resolve;
+    await (isStale ? woken.promise : withTimeout(woken.promise, leftMs, () => undefined));
+  }
+}
+
+/** @param closed - Ends all watchers. */
+export function liveReads(access: TableAccess, closed: AbortSignal): WatchRead {
+  const watchers = new Set<Watcher>();
+  let loop: RoundLoop | null = null;
+  const start = (read: RepeatableRead, { maxAgeMs = stallMs, signal: own }: LiveOptions) => {
+    const returned = new AbortController();
+    const signal = AbortSignal.any([closed, returned.signal, ...(own ? [own] : [])]);
+    const freshMs = Date.now();
+    const watcher: Watcher = { read, maxAgeMs, last: null, freshMs, failure: null, wake: () => {} };
+    signal.addEventListener('abort', () => {
+      watchers.delete(watcher);
+      watcher.wake();
+      if (watchers.size > 0) return;
+      loop?.stop();
+      loop = null;
+    });
+    if (!signal.aborted) {
+      watchers.add(watcher);
+      loop?.wake();
+      loop ??= startRounds(access, watchers);
+    }
+    const answers = answersOf(watcher, signal);
+    // A generator's own `return` would wait for the next answer.
+    const end = () => {
+      returned.abort();
+      return answers.return();
+    };
+    const next = () => answers.next().catch((error) => end().then(() => Promise.reject(error)));
+    return { next, return: end };
+  };
+  return (read, options = {}) => {
+    checkFields('a watcher', options, ['maxAgeMs', 'signal']);
+    const { maxAgeMs = stallMs, signal }: LiveOptions = options;
+    const { min, max } = ageLimitsMs;
+    const isAge = typeof maxAgeMs === 'number' && maxAgeMs >= min && maxAgeMs <= max;
+    demand(isAge, `the maxAgeMs of a watcher must be a number from ${min} to ${max}`);
+    return { [Symbol.asyncIterator]: () => start(read, { maxAgeMs, signal }) };
+  };
+}
