@@ -49,6 +49,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersHuge: async () => (await import('./tables/large-tables.ts')).writersHuge,
   definitions: async () => (await import('./tables/definitions.ts')).definitions,
   paymentsOverload: async () => (await import('./tables/payments-overload.ts')).paymentsOverload,
+  watchers: async () => (await import('./tables/watchers.ts')).watchers,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,
   faults: async () => (await import('./tables/faults.ts')).faultyValidator,
   transactions: async () => (await import('./tables/transactions.ts')).transactions,

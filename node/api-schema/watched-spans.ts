@@ -47,7 +47,7 @@ export const watchRequestCodec: Codec<WatchRequest> = /* @__PURE__ */ codec(
 /** What a view must have opened for {@link spanDigest}. A node has a faster way to find a single row. */
 export function queryOfSpan(span: PathSpan): TrieQuery {
   const row = pathQuery(span.from);
-  return row.to === span.to ? row : spanQuery(grains.whole, span);
+  return span.from.endsWith('\0') && row.to === span.to ? row : spanQuery(grains.whole, span);
 }
 
 export function spanDigest(view: TrieView, span: PathSpan): Uint8Array {

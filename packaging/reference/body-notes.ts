@@ -49,6 +49,7 @@ export const bodyNotes: Readonly<Record<string, string>> = {
     'The node accepts only content ids as entries, and at least one. With the media type `application/octet-stream`, send the same ids one after another, without CBOR.',
   '/v1/statements': `Use the first form for a table of format 1. The request is not signed. The specification of ${spec('statements', 'statements')} says how to derive it from the proof of a row, and describes the response.`,
   '/v1/tables/{address}/versions/{version}/witness': `Each query selects a span of paths. The specification of ${spec('table format 2', 'trie')} defines paths, queries and the response.`,
+  '/v1/tables/{address}/watch': `A [watcher](live.md) has read the \`spans\` at \`version\`, when the table's program had the content id \`program\`. A \`digest\` is the SHA-256 hash of the digests of the largest subtrees within its span, in order. The specification of ${spec('table format 2', 'trie')} defines paths and subtrees.`,
   '/v1/transactions': `\`account\` signs the encoded \`transaction\` for the purpose \`transaction\`. The id of the transaction is hash(\`transaction\`, the encoded \`transaction\`). The specifications of ${spec('accounts', 'account')}, ${spec('tables', 'table')}, ${spec('epochs', 'epochs')} and ${spec('machines', 'machine')} have the rules of each action.`,
 };
 

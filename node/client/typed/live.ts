@@ -150,6 +150,8 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
   const round = async (): Promise<void> => {
     const opened = withSharedView(await access.latest({ signal, minVersion }));
     minVersion = opened.version;
+    // This round also serves the watchers that have started meanwhile.
+    woken = Promise.withResolvers();
     const current = [...watchers];
     const hasRepeated = await refresh(access, opened, current);
     if (hasRepeated) falseHints = 0;

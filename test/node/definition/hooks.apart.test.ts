@@ -19,7 +19,7 @@ const settled = (work: () => unknown): Promise<void> =>
     await immediate();
   });
 
-async function mount<Props, Result>(use: (props: Props) => Result, first: Props) {
+async function mount<Props, Result>(use: (props: Props) => Result, first: NoInfer<Props>) {
   const root = createRoot(page as never);
   const renders: { props: Props; result: Result }[] = [];
   const Component = ({ props }: { props: Props }): null => {
@@ -114,7 +114,7 @@ test('useLive recovers from a refusal, reports a mistake, and marks the answer o
 test('useCall tracks overlapping calls, and hides no failure', async () => {
   const calls = Array.from({ length: 5 }, () => Promise.withResolvers<string>());
   const use = (mark: string) => useCall(async (at: number) => mark + (await calls[at]!.promise));
-  const view = await mount(use, 'old ' as string);
+  const view = await mount(use, 'old ');
   const { call } = view.now();
   await view.render('new ');
   await settled(() => void [call(0), call(1), call(2)]);
