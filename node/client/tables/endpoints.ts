@@ -10,7 +10,7 @@ import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { orderResultCodec, orderResultType } from '../../api-schema/order-result.ts';
-import type { RouteDeclaration } from '../../api-schema/routes/declaration.ts';
+import { heldMsMax, type RouteDeclaration } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cborType } from '../../api-schema/schemas.ts';
 import { cidView } from '../../api-schema/table-views.ts';
@@ -96,7 +96,11 @@ function plainEndpoints(node: Client, asking: Asking) {
       return bytes(routes.tableWitness, request, answerBytesMax);
     },
     watch: (table: Uint8Array, request: WatchRequest) =>
-      json(routes.tableWatch, { ...at(table, {}), body: watchRequestCodec.encode(request) }),
+      json(routes.tableWatch, {
+        ...at(table, {}),
+        body: watchRequestCodec.encode(request),
+        answerMs: 2 * heldMsMax,
+      }),
     restoreList: (table: Uint8Array, version: number, body: Uint8Array) =>
       json(routes.restoreTableList, { ...at(table, { version }), body }),
     restorePage: (table: Uint8Array, version: number, index: number, body: Uint8Array) =>

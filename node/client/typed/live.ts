@@ -72,7 +72,7 @@ type Watcher = {
 const isMistake = (failure: unknown): boolean =>
   failure !== null && !(failure instanceof ProtocolError);
 
-/** Returns whether any read was repeated. */
+/** Returns whether any watcher has run again or has recovered, so that other spans need hints. */
 async function refresh(
   access: TableAccess,
   opened: OpenedVersion,
@@ -81,7 +81,7 @@ async function refresh(
   const { version, timeMs, programId } = opened;
   const spans = watchers.flatMap(({ last }) => (last && last.version < version ? last.spans : []));
   const view = spans.length === 0 ? null : await opened.open(spans.map(queryOfSpan));
-  let hasRepeated = false;
+  let hasNews = false;
   await mapLimit(watchers, concurrentReadCount, async (watcher) => {
     const { last } = watcher;
     const holds =
@@ -89,7 +89,7 @@ async function refresh(
       (last.version === version || last.spans.every((span) => isUnchanged(view!, span)));
     try {
       const recorded = holds ? last : await recordRead(access, opened, watcher.read);
-      hasRepeated ||= !holds;
+      hasNews ||= !holds || watcher.failure !== null;
       watcher.last = { ...recorded, version, timeMs };
       // If this computer's clock is behind, the same block must not count as new again and again.
       if (opened.isCurrent) watcher.freshMs = Date.now();
@@ -100,7 +100,7 @@ async function refresh(
     }
     watcher.wake();
   });
-  return hasRepeated;
+  return hasNews;
 }
 
 async function awaitHint(
@@ -127,8 +127,9 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
   const stopping = new AbortController();
   const { signal } = stopping;
   let woken = Promise.withResolvers<void>();
-  /** The request for a hint. It stays valid until a read is repeated. */
+  /** The request for a hint. It stays valid as long as rounds find nothing new. */
   let listening: AbortController | null = null;
+  /** The hints since the last one that a round has confirmed. */
   let falseHints = 0;
   let minVersion = 0;
   const listen = async (opened: OpenedVersion, current: readonly Watcher[]): Promise<void> => {
@@ -138,13 +139,13 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
     try {
       if (falseHints > 0) await wait(backoffMs(falseHints, falseHintPauseMs, retryMs), own.signal);
       await awaitHint(opened, current, own.signal);
+      falseHints++;
     } catch {
       // Rounds must then find the changes, as with a node that lacks the route.
       await wait(retryMs, own.signal).catch(() => undefined);
     }
     if (own.signal.aborted) return;
     listening = null;
-    falseHints++;
     woken.resolve();
   };
   const round = async (): Promise<void> => {
@@ -153,9 +154,9 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
     // This round also serves the watchers that have started meanwhile.
     woken = Promise.withResolvers();
     const current = [...watchers];
-    const hasRepeated = await refresh(access, opened, current);
-    if (hasRepeated) falseHints = 0;
-    if (!signal.aborted && (hasRepeated || listening === null)) void listen(opened, current);
+    const hasNews = await refresh(access, opened, current);
+    if (hasNews) falseHints = 0;
+    if (!signal.aborted && (hasNews || listening === null)) void listen(opened, current);
   };
   const run = async (): Promise<void> => {
     while (!signal.aborted) {

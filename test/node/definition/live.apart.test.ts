@@ -18,7 +18,7 @@ afterEach(() => void vi.useRealTimers());
 const pass = (ms: number) => vi.advanceTimersByTimeAsync(ms);
 const north = (cents: number) => ({ branch: 'north', cents });
 
-type NodeBehavior = 'honest' | 'silent' | 'down' | 'frozen' | 'withholding' | 'noisy';
+type NodeBehavior = 'honest' | 'silent' | 'down' | 'frozen' | 'withholding' | 'noisy' | 'old';
 
 async function scene() {
   const state = emptyState(new Uint8Array(32), await sourceProgram(definition), 0);
@@ -48,6 +48,7 @@ async function scene() {
       },
       awaitChange: async (spans, signal) => {
         if (node.is === 'noisy') return;
+        if (node.is === 'old') throw new TableError('TABLE_UNKNOWN', 'no such route');
         node.waiting++;
         node.spans = spans.length;
         const hint = node.is === 'withholding' ? fired(signal) : opened.awaitChange(spans, signal);
@@ -239,14 +240,37 @@ test('the regular proof finds a change that the node has withheld', async () => 
   await shop.$close();
 });
 
-test('false hints cause no run, and about one proof a second', async () => {
+test.each(['noisy', 'old'] as const)(
+  'a %s node causes no run, and about one proof a second',
+  async (is) => {
+    const { shop, node } = await scene();
+    node.is = is;
+    await answersOf(shop.balance.watch({ id: 'ama' })).next();
+    await pass(60_000);
+    expect(node.runs).toBe(1);
+    expect(node.proofs).toBeGreaterThan(55);
+    expect(node.proofs).toBeLessThan(70);
+    await shop.$close();
+  },
+);
+
+test('a watcher that has recovered without a run gets hints again', async () => {
   const { shop, node } = await scene();
   node.is = 'noisy';
-  await answersOf(shop.balance.watch({ id: 'ama' })).next();
-  await pass(60_000);
-  expect(node.runs).toBe(1);
-  expect(node.proofs).toBeGreaterThan(55);
-  expect(node.proofs).toBeLessThan(70);
+  const row = answersOf(shop.balance.watch({ id: 'ama' }));
+  await row.next();
+  await pass(5_000);
+  // A round fails while the client pauses after a false hint.
+  node.is = 'down';
+  const other = answersOf(shop.time.watch());
+  await pass(0);
+  await other.iterator.return!();
+  await pass(2_000);
+  node.is = 'honest';
+  await pass(2_000);
+  await shop.put({ ama: north(5) });
+  await pass(1);
+  expect(node.runs).toBe(2);
   await shop.$close();
 });
 

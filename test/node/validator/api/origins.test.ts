@@ -72,7 +72,7 @@ async function admitted(app: App, given: Record<string, string>): Promise<string
 describe('all declared routes', () => {
   const all = declarations.map(nameOf);
   const files = [routes.blob, routes.jobOutput].map(nameOf);
-  const postedReads = [routes.statements, routes.tableWitness].map(nameOf);
+  const postedReads = [routes.statements, routes.tableWitness, routes.tableWatch].map(nameOf);
   const reads = all.filter((name) => name.startsWith('get ') || postedReads.includes(name));
   const readScope = reads.filter((name) => !files.includes(name));
 

@@ -49,7 +49,7 @@ test.each(Object.values(routes))('the scope of $method $path', async ({ method, 
   const isFile = ['/v1/blobs/{cid}', '/v1/jobs/{id}/outputs/{hash}'].includes(path);
   const expected = ['/', '/audit', '/livez', '/readyz'].includes(path)
     ? []
-    : (method === 'get' && !isFile) || path === '/v1/statements' || path.endsWith('/witness')
+    : (method === 'get' && !isFile) || path === '/v1/statements' || /\/(witness|watch)$/.test(path)
       ? ['none 401']
       : ['none 401', 'read 403'];
   // The unknown parameter stops an admitted request before its handler.
