@@ -195,9 +195,12 @@ test.each(someOf([7, 6]))('a hostile writer stops no votes: rules %i', async (ru
   const ended = new AbortController();
   const workload = runWorkload(network, writerMsMax, ended.signal);
   try {
-    for (const { name, run, expected } of writes.filter(({ name }) => name.match(only))) {
+    for (const { name, run, expected, mayExpire } of writes.filter(({ name }) =>
+      name.match(only),
+    )) {
       const from = lines.length;
-      expect.soft(await run(), name).toBe(expected);
+      const ends = mayExpire && rules >= 7 ? [expected, 'expired'] : [expected];
+      expect.soft(await run(), name).toBeOneOf(ends);
       console.log(`${name}: ${pausesSince(from)}`);
     }
   } finally {

@@ -22,11 +22,13 @@ import { buildTableProgram } from '../../tables/transactions.ts';
 import { deepChain } from '../../tables/trie-model.ts';
 import { token } from './target-network.ts';
 
-/** `run` resolves to `done`, or to the code of the failure. */
+/** `run` resolves to `done`, to `expired`, or to the code of another failure. */
 export type HostileWrite = {
   readonly name: string;
   readonly run: () => Promise<string>;
   readonly expected: string;
+  /** It takes far longer than its declared fuel suggests, so from rules 7 it can miss its deadline (CT14). */
+  readonly mayExpire?: true;
 };
 
 const keys = nativeKeys(devAccountSeed(7));
@@ -95,6 +97,7 @@ async function newTable(fleet: Fleet, name: string, code: Uint8Array | null, for
     const latest = async (): Promise<TransitionView | undefined> =>
       JSON.parse(await ask('transitions')).data?.[0];
     const record = await poll(latest, { intervalMs: 250, signal: AbortSignal.timeout(stepMsMax) });
+    if (record.failure?.detail === 'JOB_OUT_OF_TIME') return 'expired';
     return record.failure?.code ?? 'done';
   };
   return {
@@ -151,6 +154,7 @@ export async function hostileWrites(fleet: Fleet): Promise<readonly HostileWrite
       name: 'an unpaid output of 16 MiB',
       run: () => output.order(numbered(1, 0), { budget: 10n }),
       expected: 'STEP_OUTPUT',
+      mayExpire: true,
     },
     {
       name: 'the longest line that is parsed',
