@@ -11,16 +11,20 @@ import { hasOnly, taking } from './checks.ts';
 import {
   type CollectionRules,
   collectionRules,
+  type EntryKeys,
   type IndexState,
   moveEntries,
   type SliceRange,
 } from './indexes.ts';
 import { parserOf, type ValueParser } from './inputs.ts';
-import { idOfKey, indexStatePrefix, settingsKey, sliceCount, sliceOf } from './keys.ts';
+import { indexStatePrefix, settingsKey, sliceCount, sliceOf } from './keys.ts';
+import { pendingMoveText } from './list.ts';
+import { collectionOfKey } from './moves.ts';
 import { type Refuser, refusalText } from './refusals.ts';
 import { settingsRules } from './rows.ts';
 import { type StoredText, sorted, type ValueFunctions } from './stored.ts';
 import type { TableDefinition, TableOperation } from './types.ts';
+import { takenText, unbuiltText } from './upkeep.ts';
 
 /** The context that the runtime gives to `step`. It is one object for all messages of a call. */
 type PlainStepContext = {
@@ -53,6 +57,9 @@ type StepState = {
   /** A refusal of a bulk operation, which an author's `catch` must not undo. */
   failure: Error | null;
 };
+
+/** The message to the entry of a unique index, which only the row that has it may remove. */
+type UniqueChange = readonly [id: string, isAdded: boolean];
 
 const removal = {};
 const remove = taking(0, 'remove', () => removal);
@@ -94,7 +101,8 @@ function bulkResult(
   const rules = state.collections.get(operation.collection)!;
   const row = rules.read(key, stored);
   const text = textOf(row);
-  const context = { id, row, settings, writer: from.writer, timeMs, refuse, remove };
+  const { writer } = from;
+  const context = { id: rules.ids.idOf(id), row, settings, writer, timeMs, refuse, remove };
   const result = operation.run!(context, input);
   if (state.failure !== null) throw state.failure;
   if (result === removal) return null;
@@ -106,8 +114,20 @@ function bulkResult(
 function importedRow(state: StepState, rules: CollectionRules, given: unknown, stored: unknown) {
   const { key } = state.context;
   const row = rules.parse(key, given, () => null);
-  const isOther = stored !== null && state.textOf(stored) !== state.textOf(row);
+  const isOther = stored !== null && state.textOf(rules.upgrade(key, stored)) !== state.textOf(row);
   return isOther ? state.refuse('row-exists', key) : row;
+}
+
+function sendChanges(
+  { context: { send } }: StepState,
+  { isUnique }: CollectionRules,
+  id: string,
+  before: EntryKeys,
+  after: EntryKeys,
+): void {
+  moveEntries(id, before, after, (key, value, at) =>
+    send(key, isUnique[at] ? ([id, value !== null] satisfies UniqueChange) : value),
+  );
 }
 
 function changeRow(state: StepState, row: unknown, message: Record<string, unknown>): unknown {
@@ -117,23 +137,29 @@ function changeRow(state: StepState, row: unknown, message: Record<string, unkno
   // Lines could choose the rows of a bulk operation, or visit one twice.
   if (operation?.kind !== (isEach ? 'bulk' : 'import'))
     return refuse('unknown-operation', 'expected a bulk operation for each row, or an import');
-  const name = operation.collection!;
-  const id = idOfKey(name, key);
+  const name = operation.collection ?? collectionOfKey(key);
+  const rules = state.collections.get(name) ?? refuse('invalid-input', 'expected a collection');
+  const { sources } = rules.moves;
+  const id = rules.ids.textOfKey(key);
+  // While no row has moved yet, no claim is sent.
+  if (id === null && isEach && sources.length > 0 && sources.includes(collectionOfKey(key)))
+    refuse('index-incomplete', pendingMoveText(collectionOfKey(key), name));
   if (id === null) return isEach ? row : refuse('invalid-input', `expected an id of ${name}`);
-  const claimName = isEach ? '' : JSON.stringify([message.bulk, message.settings]);
+  const claimName = isEach ? '' : JSON.stringify([name, message.bulk, message.settings]);
   const sent = state.sent.get(claimName);
   const claim = sent ?? checkedClaim(state, operation, message);
 
-  const rules = state.collections.get(name)!;
   // An index function gets a copy, because it may change its argument.
   const before = rules.hasIndexes ? rules.storedEntries(id, sorted(row)) : [];
   const changed = isEach
     ? bulkResult(state, operation, claim, id, row)
     : importedRow(state, rules, message.input, row);
-  if (rules.hasIndexes) moveEntries(id, before, rules.entriesFor(id, sorted(changed)), send);
+  if (rules.hasIndexes)
+    sendChanges(state, rules, id, before, rules.entriesFor(id, sorted(changed)));
   if (sent === undefined) {
     send(settingsKey, claim.text);
     send(indexStatePrefix + name, null);
+    for (const from of sources) send(indexStatePrefix + from, name);
     // A refusal drops what its message has sent, so this comes after everything that can refuse.
     state.sent.set(claimName, claim);
   }
@@ -144,10 +170,10 @@ const isSliceBound = (bound: unknown): bound is number =>
   Number.isInteger(bound) && (bound as number) >= 0 && (bound as number) <= sliceCount;
 
 /** Returns the row to store. Entries follow from the stored row, so it gets its defaults if an index needs one. */
-function sendEntries({ context }: StepState, rules: CollectionRules, id: string, stored: unknown) {
-  const row = rules.read(context.key, stored);
+function sendEntries(state: StepState, rules: CollectionRules, id: string, stored: unknown) {
+  const row = rules.read(state.context.key, stored);
   const entries = rules.entriesFor(id, sorted(row));
-  moveEntries(id, [], entries, context.send);
+  sendChanges(state, rules, id, [], entries);
   if (row === stored) return stored;
   const withoutDefaults = rules.storedEntries(id, sorted(stored));
   return entries.every((entry, at) => entry === withoutDefaults[at]) ? stored : row;
@@ -167,7 +193,7 @@ function reindex(state: StepState, row: unknown, message: Record<string, unknown
   };
   if (key === indexStatePrefix + name) return rules.nextState(row as IndexState, { from, to });
   if (key.startsWith(`${name}.`)) return typeof row === 'string' && !isInSlices(row) ? row : null;
-  const id = idOfKey(name as string, key);
+  const id = rules.ids.textOfKey(key);
   if (id === null) return row;
   const kept = isInSlices(id) ? sendEntries(state, rules, id, row) : row;
   // If all rows came from an edit, there is no state that round 1 could reach.
@@ -180,10 +206,21 @@ function deliver({ context, collections }: StepState, row: unknown, message: unk
   const { key, refuse } = context;
   if (key === settingsKey)
     return JSON.stringify(row) === message ? row : refuse('the table has other settings');
+  if (Array.isArray(message)) {
+    const [id, isAdded] = message as unknown as UniqueChange;
+    if (row === null || row === id) return isAdded ? id : null;
+    return isAdded ? refuse(refusalText('row-exists', takenText(key, id, row))) : row;
+  }
   if (!key.startsWith(indexStatePrefix)) return message;
-  const { nextState } = collections.get(key.slice(indexStatePrefix.length))!;
-  const stored = row as IndexState | null;
-  return message === null ? nextState(stored) : nextState(stored ?? {}, message as SliceRange);
+  const name = key.slice(indexStatePrefix.length);
+  const incomplete = (text: string): never => refuse(refusalText('index-incomplete', text));
+  if (typeof message === 'string')
+    return row === null ? null : incomplete(pendingMoveText(name, message));
+  const { nextState, indexNames, isUnique } = collections.get(name)!;
+  if (message !== null) return nextState((row as IndexState | null) ?? {}, message as SliceRange);
+  const next = nextState(row as IndexState | null);
+  const open = indexNames.find((index, at) => isUnique[at] && next[index]!.built < sliceCount);
+  return open === undefined ? next : incomplete(unbuiltText(name, open));
 }
 
 export function stepOf({ data, operations }: TableDefinition, values: ValueFunctions): PlainStep {
@@ -195,10 +232,7 @@ export function stepOf({ data, operations }: TableDefinition, values: ValueFunct
   };
   const state: StepState = {
     collections: new Map(
-      Object.entries(data.rows).map(([name, one]) => [
-        name,
-        collectionRules(name, one, refuse, values),
-      ]),
+      Object.keys(data.rows).map((name) => [name, collectionRules(data, name, refuse, values)]),
     ),
     operations: new Map(
       Object.entries(operations).map(([name, one]) => [

@@ -6,7 +6,9 @@
  * - `rows.ts` is the `db` of an operation. `indexes.ts`, `counters.ts`, `events.ts` and `ids.ts` keep the other rows.
  * - `stored.ts` takes rows through their schemas, and `inputs.ts` inputs and events. `patterns.ts` lets compiled
  *   code stand in for simple schemas.
- * - `keys.ts` has all keys, and `list.ts` reads a page of an index. Clients use both on proved rows.
+ * - `migrations.ts` and `moves.ts` let reads show old rows in their new form. For a deployment, `inspect.ts` says
+ *   what stored rows need, and `repair.ts` does it.
+ * - `keys.ts` has all keys, `row-ids.ts` the ids with parts, and `list.ts` reads a page of an index. Clients use both on proved rows.
  *
  * The build bundles this folder into programs from its source, so it imports nothing else. Its code is part of
  * runtime 3. Programs of runtime 2 get a frozen copy, `programs/runtime/javascript-2/definition.json`.
@@ -15,7 +17,9 @@
 import { checkFields, checkSchema, checkSurplus, demand, isRecord, taking } from './checks.ts';
 import { checkCounter } from './counters.ts';
 import { idLifetimeMsMin } from './ids.ts';
+import { checkMigrations } from './migrations.ts';
 import { builtInRefusals } from './refusals.ts';
+import { checkIdParts } from './row-ids.ts';
 import type {
   BulkCaller,
   BulkContext,
@@ -23,6 +27,9 @@ import type {
   CollectionsOf,
   DataDeclaration,
   DefinitionOptions,
+  IdOf,
+  IdPartType,
+  IdWithParts,
   IndexFunctions,
   OperationKind,
   OperationOptions,
@@ -72,15 +79,22 @@ export type OperationBuilders<T extends WithData> = {
     readonly allow: (caller: BulkCaller<T>) => boolean;
     readonly input?: S;
     readonly run: (
-      context: BulkContext<T, SchemaOutput<CollectionsOf<T>[Name]['schema']>>,
+      context: BulkContext<
+        T,
+        SchemaOutput<CollectionsOf<T>[Name]['schema']>,
+        IdOf<CollectionsOf<T>[Name]>
+      >,
       input: SchemaOutput<S>,
     ) => SchemaInput<CollectionsOf<T>[Name]['schema']> | RowRemoval;
   }) => TableOperation<'bulk', NoInfer<SchemaInput<S>>>;
-  /** Adds many rows to a collection, split among validators. */
-  readonly import: <Name extends keyof CollectionsOf<T>>(declared: {
-    readonly into: Name;
+  /** Adds many rows to a collection, split among validators. Without `into`, each call names the collection. */
+  readonly import: <Name extends keyof CollectionsOf<T> = never>(declared: {
+    readonly into?: Name;
     readonly allow: (caller: BulkCaller<T>) => boolean;
-  }) => TableOperation<'import', SchemaInput<CollectionsOf<T>[Name]['schema']>>;
+  }) => TableOperation<'import', SchemaInput<CollectionsOf<T>[Name]['schema']>> & {
+    /** Exists only for the type checker. */
+    readonly into?: NoInfer<Name>[];
+  };
 };
 
 function checkNames(what: string, named: object, reserved: readonly string[] = []): void {
@@ -92,32 +106,53 @@ function checkNames(what: string, named: object, reserved: readonly string[] = [
   }
 }
 
-/** Declares rows of one type, and their indexes. */
+type IndexesOf<S, Parts> = Record<string, IndexFunctions<SchemaOutput<S>, IdWithParts<Parts>>>;
+
+/** Declares rows of one type, and their indexes. With `idParts`, an id is a list of strings and whole numbers. */
 export function collection<
   S extends StandardSchema,
-  Indexes extends Record<string, IndexFunctions<SchemaOutput<S>>> = Record<never, never>,
+  Indexes extends IndexesOf<S, Parts> = Record<never, never>,
+  const Parts extends readonly IdPartType[] | undefined = undefined,
 >(
   schema: S,
-  indexes?: Indexes & Record<string, IndexFunctions<SchemaOutput<S>>>,
+  indexes?: Indexes & IndexesOf<S, NoInfer<Parts>>,
+  options?: { readonly idParts: Parts },
   ...surplus: never[]
-): CollectionDeclaration<S, NoInfer<Indexes>> {
-  checkSurplus(2, 'collection', [schema, indexes, ...surplus]);
-  return { schema, indexes: indexes ?? ({} as Indexes) };
+): CollectionDeclaration<S, NoInfer<Indexes>> &
+  NoInfer<Parts extends undefined ? unknown : { readonly idParts: Parts }> {
+  checkSurplus(3, 'collection', [schema, indexes, options, ...surplus]);
+  checkFields('the third argument of collection', options ?? {}, ['idParts']);
+  return { schema, indexes: indexes ?? {}, ...options } as never;
+}
+
+function checkIndex(name: string, declared: IndexFunctions<never, never>): void {
+  checkFields(`the index ${name}`, declared, ['group', 'sort', 'unique']);
+  const { unique = false, ...functions } = declared;
+  for (const one of Object.values(functions))
+    demand(typeof one === 'function', `the index ${name} takes functions of a row`);
+  demand(
+    unique === false || (unique === true && functions.group !== undefined),
+    `the unique index ${name} needs { group, unique: true }, where group returns the unique value`,
+  );
 }
 
 function checkData(data: DataDeclaration): void {
-  checkFields('defineData', data, ['rows', 'counters', 'settings', 'events', 'refusals']);
+  checkFields('defineData', data, [
+    'rows',
+    'counters',
+    'settings',
+    'events',
+    'refusals',
+    'migrations',
+  ]);
   const { rows, counters = {}, settings, events = {}, refusals = [] } = data;
   checkNames('collection', rows, ['settings']);
-  for (const [name, { schema, indexes }] of Object.entries(rows)) {
+  for (const [name, { schema, indexes, idParts }] of Object.entries(rows)) {
     demand(indexes !== undefined, `declare ${name} as collection(schema, indexes)`);
     checkSchema(name, schema);
     checkNames('index', indexes);
-    for (const [index, functions] of Object.entries(indexes)) {
-      checkFields(`the index ${index}`, functions, ['group', 'sort']);
-      for (const one of Object.values(functions))
-        demand(typeof one === 'function', `the index ${index} takes functions of a row`);
-    }
+    for (const [index, declared] of Object.entries(indexes)) checkIndex(index, declared);
+    if (idParts !== undefined) checkIdParts(name, idParts);
   }
   checkNames('counter', counters, ['settings']);
   for (const [name, declared] of Object.entries(counters)) checkCounter(data, name, declared);
@@ -132,6 +167,7 @@ function checkData(data: DataDeclaration): void {
     demand(/^[\w-]{1,64}$/.test(code), `the refusal "${code}" must be letters, digits, - or _`);
     demand(!builtInRefusals.some((one) => one === code), `the refusal "${code}" is built in`);
   }
+  checkMigrations(data);
 }
 
 function callOf(kind: OperationKind, ...given: unknown[]): TableOperation {
@@ -165,6 +201,7 @@ function splitOperationOf(
   for (const name of isBulk ? ['allow', 'run'] : ['allow'])
     demand(typeof rest[name] === 'function', `data.${kind} needs the function ${name}`);
   if ('input' in rest) checkSchema('an input', rest.input);
+  if (!isBulk && !('into' in declared)) return { kind, ...rest };
   const collection = `${over ?? into}`;
   demand(Object.hasOwn(data.rows, collection), `there is no collection "${collection}"`);
   return { kind, collection, ...rest };

@@ -6,12 +6,16 @@
  */
 import { demand } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
+import { throwing, withMigrations } from './migrations.ts';
+import { type IncomingMoves, movesInto } from './moves.ts';
 import type { SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
-import { storedValues, type ValueFunctions } from './stored.ts';
-import type { CollectionDeclaration, IndexFunctions } from './types.ts';
+import { type IdRules, idRules } from './row-ids.ts';
+import { type StoredValues, storedValues, type ValueFunctions } from './stored.ts';
+import type { DataDeclaration, IndexFunctions, RowId } from './types.ts';
 
-export type IndexKind = 'group' | 'sort' | 'group and sort' | 'id';
+type GroupedKind = 'group' | 'group and sort';
+export type IndexKind = GroupedKind | `unique ${GroupedKind}` | 'sort' | 'id';
 /** `built` counts the slices whose entries are right. */
 export type IndexState = Readonly<
   Record<string, { readonly built: number; readonly by: IndexKind }>
@@ -20,19 +24,28 @@ export type SliceRange = { readonly from: number; readonly to: number };
 /** One for each index. Null if the index leaves the row out. */
 export type EntryKeys = readonly (string | null)[];
 
-export function indexKindOf({ group, sort }: IndexFunctions<never>): IndexKind {
+export function indexKindOf({ group, sort, unique }: IndexFunctions<never, never>): IndexKind {
   if (group === undefined) return sort === undefined ? 'id' : 'sort';
-  return sort === undefined ? 'group' : 'group and sort';
+  const kind = sort === undefined ? 'group' : 'group and sort';
+  return unique ? `unique ${kind}` : kind;
 }
 
 export function builtSlices(state: IndexState, index: string, kind: IndexKind): number {
   return state[index]?.by === kind ? state[index].built : 0;
 }
 
-/** The rules of one collection, which transactions and bulk operations share. */
+/** The rules of one collection, which transactions and bulk operations share. An `id` here is the text of one. */
 export type CollectionRules = {
   readonly hasIndexes: boolean;
+  /** In the order of a row's entries. */
+  readonly indexNames: readonly string[];
+  readonly isUnique: readonly boolean[];
+  readonly ids: IdRules;
+  readonly moves: IncomingMoves;
   readonly patterns: SchemaPatterns;
+  /** A stored row after its migrations, without defaults. `applied` gets their numbers. */
+  readonly upgrade: (key: string, stored: unknown, applied?: number[]) => unknown;
+  readonly unknownField: StoredValues['unknownField'];
   /** What an operation sees of a stored row. Refuses the call if the row does not have its type. */
   readonly read: (key: string, stored: unknown) => unknown;
   /** The row to store for what an operation has given. `storedOf` returns the row that it replaces, or null. */
@@ -49,21 +62,25 @@ export type CollectionRules = {
 function entryMaker(
   collection: string,
   index: string,
-  { group: groupOf, sort: sortOf }: IndexFunctions<unknown>,
+  { group: groupOf, sort: sortOf, unique }: IndexFunctions<unknown, RowId>,
+  partsOf: IdRules['idOf'] | null,
 ): (id: string, row: unknown) => string | null {
   // Most updates keep their entries, so the same key is wanted twice in a row.
   const last = { id: '', group: null as unknown, value: null as unknown, key: '' };
   return (id, row) => {
     if (row === null) return null;
-    const group = groupOf === undefined ? shardOf(id) : groupOf(row, id);
+    const ownId = partsOf === null ? id : partsOf(id);
+    const group = groupOf === undefined ? shardOf(id) : groupOf(row, ownId);
     if (group == null) return null;
     const isSameGroup = id === last.id && group === last.group;
     const prefix = isSameGroup ? null : groupPrefix(collection, index, group);
-    const value = sortOf === undefined ? '' : sortOf(row, id);
+    const value = sortOf === undefined ? '' : sortOf(row, ownId);
     if (value == null) return null;
     if (isSameGroup && value === last.value) return last.key;
     const start = prefix ?? groupPrefix(collection, index, group);
-    const key = sortOf === undefined ? start + id : `${start}${sortText(value)} ${id}`;
+    // Rows with the same unique value compete for one key.
+    const end = unique ? '' : id;
+    const key = sortOf === undefined ? start + end : `${start}${sortText(value)} ${end}`;
     demand(isStorable(key), 'the key exceeds 200 bytes, or splits a character');
     last.id = id;
     last.group = group;
@@ -74,24 +91,41 @@ function entryMaker(
 }
 
 export function collectionRules(
+  data: DataDeclaration,
   name: string,
-  { schema, indexes }: CollectionDeclaration,
   refuse: Refuser,
   values: ValueFunctions,
 ): CollectionRules {
+  const { schema, indexes, idParts } = data.rows[name]!;
   const names = Object.keys(indexes).sort();
-  const { patterns, read, write } = storedValues(schema, name, values);
+  const ids = idRules(name, idParts);
+  const plain = storedValues(schema, name, values);
+  const idAt = (key: string): RowId => ids.idOf(ids.textOfKey(key)!);
+  const { patterns, read, write, upgrade, unknownField } = withMigrations(plain, data, name, idAt);
+  const isMigrated = read !== plain.read;
   const invalid = (text: string): never => refuse('invalid-row', text);
   const makers = names.map((index) =>
-    entryMaker(name, index, indexes[index] as IndexFunctions<unknown>),
+    entryMaker(
+      name,
+      index,
+      indexes[index] as IndexFunctions<unknown, RowId>,
+      idParts ? ids.idOf : null,
+    ),
   );
   return {
     hasIndexes: names.length > 0,
+    indexNames: names,
+    isUnique: names.map((index) => indexes[index]!.unique === true),
+    ids,
+    moves: movesInto(data, name),
     patterns,
+    upgrade: (key, stored, applied) => upgrade(stored, key, invalid, applied),
+    unknownField,
     read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
-    entriesFor: (id, row) => {
+    entriesFor: (id, stored) => {
+      const row = isMigrated ? upgrade(stored, ids.keyOf(id), invalid) : stored;
       const keys = [];
       try {
         for (let at = 0; at < makers.length; at++) keys[at] = makers[at]!(id, row);
@@ -104,7 +138,7 @@ export function collectionRules(
       const keys = [];
       for (let at = 0; at < makers.length; at++)
         try {
-          keys[at] = makers[at]!(id, row);
+          keys[at] = makers[at]!(id, isMigrated ? upgrade(row, ids.keyOf(id), throwing) : row);
         } catch {
           keys[at] = null;
         }
@@ -122,16 +156,16 @@ export function collectionRules(
   };
 }
 
-/** @param write - Gets the row's id for a new entry, and null for one that must go. */
+/** @param write - Gets the row's id for a new entry, and null for one that must go. `at` counts the indexes. */
 export function moveEntries(
   id: string,
   before: EntryKeys,
   after: EntryKeys,
-  write: (key: string, value: string | null) => void,
+  write: (key: string, value: string | null, at: number) => void,
 ): void {
   for (let at = 0; at < after.length; at++) {
     if (before[at] === after[at]) continue;
-    if (before[at]) write(before[at]!, null);
-    if (after[at]) write(after[at]!, id);
+    if (before[at]) write(before[at]!, null, at);
+    if (after[at]) write(after[at]!, id, at);
   }
 }

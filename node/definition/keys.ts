@@ -19,9 +19,13 @@ export const settingsKey = '_settings';
 export const indexStatePrefix = '_indexes:';
 
 /** Keeps a text within its own partition. */
-function escaped(text: string): string {
+export function escaped(text: string): string {
   if (!text.includes('/') && !text.includes('%')) return text;
   return text.replaceAll('%', '%25').replaceAll('/', '%2F');
+}
+
+export function unescaped(text: string): string {
+  return text.includes('%') ? text.replaceAll('%2F', '/').replaceAll('%25', '%') : text;
 }
 
 /** `encodeURI` writes three characters for each byte outside ASCII. */
@@ -44,7 +48,7 @@ export function rowKey(collection: string, id: string): string {
 export function idOfKey(collection: string, key: string): string | null {
   if (!key.startsWith(collection + ':')) return null;
   const text = key.slice(collection.length + 1);
-  const id = text.includes('%') ? text.replaceAll('%2F', '/').replaceAll('%25', '%') : text;
+  const id = unescaped(text);
   return id !== '' && escaped(id) === text ? id : null;
 }
 

@@ -1,5 +1,5 @@
-/** Reads one page of an index. It yields its reads, so that both a program and a client can answer them. */
-import { checkFields, demand } from './checks.ts';
+/** Reads one page of an index, or of ids with one prefix. It yields its reads, so that both a program and a client can answer them. */
+import { checkFields, demand, isRecord } from './checks.ts';
 import { markOf, readCursor } from './cursors.ts';
 import { builtSlices, type IndexState, indexKindOf } from './indexes.ts';
 import {
@@ -13,7 +13,15 @@ import {
   sortText,
 } from './keys.ts';
 import type { Refuser } from './refusals.ts';
-import type { AnyListOptions, CollectionDeclaration, IndexFunctions, IndexPage } from './types.ts';
+import { idRules, prefixKey } from './row-ids.ts';
+import type {
+  AnyListOptions,
+  AnyPrefixOptions,
+  CollectionDeclaration,
+  IndexFunctions,
+  IndexPage,
+  RowId,
+} from './types.ts';
 
 /** Leaves half of a transaction's keys for its other rows. */
 const pageRowsMax = 500;
@@ -27,8 +35,10 @@ export type ReadingRows<T> = Generator<readonly RowRead[], T, readonly unknown[]
 /** Compares two strings of up to a few hundred characters by their UTF-8 bytes. */
 export type KeyOrder = (a: string, b: string) => number;
 
-export type ListedCollection = Pick<CollectionDeclaration, 'indexes'> & {
+export type ListedCollection = Pick<CollectionDeclaration, 'indexes' | 'idParts'> & {
   readonly name: string;
+  /** The former collections whose rows move into this one. */
+  readonly sources?: readonly string[];
   /** The table's address, in hexadecimal. */
   readonly table: string;
   /** False for a table of runtime 2. */
@@ -129,7 +139,7 @@ function* positionAfter(
 
 /** Numbers and strings are written differently, so a bound of the other type would select arbitrary rows. */
 function* checkSortType(
-  { name, indexes, refuse }: ListedCollection,
+  { name, indexes, idParts, refuse, read }: ListedCollection,
   index: string,
   given: Readonly<Record<string, unknown>>,
   { position, id }: IndexEntry,
@@ -137,9 +147,10 @@ function* checkSortType(
   let type = beginsWithNumber(position) ? 'number' : 'string';
   // Only its row can tell a string of 16 digits from a number.
   if (type === 'number') {
-    const [row] = yield [rowKey(name, id)];
-    const { sort } = indexes[index] as Required<IndexFunctions<unknown>>;
-    if (row !== null && typeof sort(row, id) === 'string') type = 'string';
+    const { keyOf, idOf } = idRules(name, idParts);
+    const [row] = yield [keyOf(id)];
+    const { sort } = indexes[index] as Required<IndexFunctions<unknown, RowId>>;
+    if (row !== null && typeof sort(read(keyOf(id), row), idOf(id)) === 'string') type = 'string';
   }
   const wrong = Object.keys(given).find(
     (option) => given[option] !== undefined && typeof given[option] !== type,
@@ -148,26 +159,94 @@ function* checkSortType(
     refuse('invalid-input', `"${wrong}" does not fit the index ${index}, which sorts by ${type}s`);
 }
 
-export function* listRows(
+function pageBoundsOf({ limit = pageRowsMax, after: cursor = null }: AnyPrefixOptions) {
+  const isLimit = Number.isInteger(limit) && limit >= 1 && limit <= pageRowsMax;
+  demand(isLimit, `the limit of a list must be from 1 to ${pageRowsMax}`);
+  demand(cursor === null || typeof cursor === 'string', '"after" must be the "next" of a page');
+  return { limit, cursor };
+}
+
+function checkComplete(list: string, hasMore: boolean, { limit }: AnyPrefixOptions): void {
+  demand(
+    !hasMore || limit !== undefined,
+    `the list of ${list} has more than ${pageRowsMax} rows: give it a limit, and follow "next"`,
+  );
+}
+
+/** Refuses the call while rows of the collection may still be under their former keys. */
+export function* checkMoved({
+  name,
+  sources = [],
+  refuse,
+}: Pick<ListedCollection, 'name' | 'sources' | 'refuse'>): ReadingRows<void> {
+  if (sources.length === 0) return;
+  const states = yield sources.map((from) => indexStatePrefix + from);
+  const from = sources.find((_, at) => states[at] !== null);
+  if (from !== undefined) refuse('index-incomplete', pendingMoveText(from, name));
+}
+
+export const pendingMoveText = (from: string, into: string): string =>
+  `the deployment that moves the rows of ${from} into ${into} has not finished`;
+
+function* listByPrefix(
+  listed: ListedCollection,
+  options: AnyPrefixOptions,
+): ReadingRows<IndexPage<unknown, RowId>> {
+  const { name, idParts, refuse } = listed;
+  demand(idParts !== undefined, `a list of ${name} needs the name of an index`);
+  checkFields('a list by prefix', options, ['prefix', 'after', 'limit']);
+  const { limit, cursor } = pageBoundsOf(options);
+  const prefix = prefixKey(name, idParts, options.prefix);
+  if (!isStorable(prefix)) return { rows: [], next: null };
+  const mark = markOf(listed.table, prefix);
+  const after = cursor === null ? null : readCursor(cursor);
+  const from = prefix + (after?.position ?? '');
+  if (after !== null && (after.mark !== mark || !isStorable(from)))
+    refuse('invalid-input', '"after" must be the "next" of a page with the same prefix');
+  yield* checkMoved(listed);
+  // One row is that of the cursor, and one shows that there are more.
+  const [range] = yield [{ prefix, from, limit: limit + 2 }];
+  const found = (range as KeyedValue[]).filter(({ key }) => after === null || key !== from);
+  checkComplete(name, found.length > limit, options);
+  const { idOf, textOfKey } = idRules(name, idParts);
+  const rows = found.slice(0, limit).map(({ key, value }) => ({
+    id: idOf(textOfKey(key) ?? refuse('invalid-row', `${key} has no id of ${name}`)),
+    value: listed.read(key, value),
+  }));
+  const next = found.length > limit ? found[limit - 1]!.key.slice(prefix.length) + mark : null;
+  return { rows, next };
+}
+
+/** @param by - The name of an index, or the options of a list by prefix. */
+export function listRows(
+  listed: ListedCollection,
+  by: string | AnyPrefixOptions,
+  options?: AnyListOptions,
+): ReadingRows<IndexPage<unknown, RowId>> {
+  if (typeof by === 'string') return listByIndex(listed, by, options);
+  demand(isRecord(by) && options == null, 'a list takes the name of an index, or { prefix }');
+  return listByPrefix(listed, by);
+}
+
+function* listByIndex(
   listed: ListedCollection,
   index: string,
   options: AnyListOptions = {},
-): ReadingRows<IndexPage<unknown>> {
+): ReadingRows<IndexPage<unknown, RowId>> {
   const { name, indexes, refuse, compare } = listed;
   demand(Object.hasOwn(indexes, index), `the collection ${name} has no index "${index}"`);
   const { group, sort } = indexes[index]!;
   const fields = [...(group ? ['group'] : []), ...(sort ? ['min', 'max'] : []), 'after', 'limit'];
   checkFields(`a list of ${index}`, options, fields);
-  const { limit = pageRowsMax, min, max, after: cursor = null } = options;
-  const isLimit = Number.isInteger(limit) && limit >= 1 && limit <= pageRowsMax;
-  demand(isLimit, `the limit of a list must be from 1 to ${pageRowsMax}`);
-  demand(cursor === null || typeof cursor === 'string', '"after" must be the "next" of a page');
+  const { min, max } = options;
+  const { limit, cursor } = pageBoundsOf(options);
   demand(!group || options.group !== undefined, `a list of ${index} needs a group`);
   const groups = group ? [options.group!] : [...shardNames];
   const prefixes = groups.map((one) => groupPrefix(name, index, one)).filter(isStorable);
   const mark = (): string => markOf(listed.table, prefixes[0] ?? '');
   const incomplete = (): never => refuse('index-incomplete', `reindex ${name} to read ${index}`);
 
+  yield* checkMoved(listed);
   const state = (yield [indexStatePrefix + name])[0] as IndexState | null;
   if (state !== null && builtSlices(state, index, indexKindOf(indexes[index]!)) !== sliceCount)
     incomplete();
@@ -185,16 +264,17 @@ export function* listRows(
     if (sample !== undefined) yield* checkSortType(listed, index, typed, sample);
   }
   const hasMore = found.entries.length > limit;
-  demand(
-    !hasMore || options.limit !== undefined,
-    `the list of ${index} has more than ${pageRowsMax} rows: give it a limit, and follow "next"`,
-  );
+  checkComplete(index, hasMore, options);
+  const { keyOf, idOf } = idRules(name, listed.idParts);
   const page = found.entries.slice(0, limit);
-  const keys = page.map(({ id }) => rowKey(name, id));
+  const keys = page.map(({ id }) => keyOf(id));
   const values = yield keys;
   // An owner's edit has deleted a row without its entries.
   if (values.includes(null)) incomplete();
-  const rows = page.map(({ id }, at) => ({ id, value: listed.read(keys[at]!, values[at]) }));
+  const rows = page.map(({ id }, at) => ({
+    id: idOf(id),
+    value: listed.read(keys[at]!, values[at]),
+  }));
   if (!hasMore) return { rows, next: null };
   const { position } = page[limit - 1]!;
   return { rows, next: listed.marksCursors ? position + mark() : position };

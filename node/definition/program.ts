@@ -4,11 +4,14 @@ import { demand, hasOnly, taking } from './checks.ts';
 import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { parserOf } from './inputs.ts';
+import { inspectRows } from './inspect.ts';
 import { settingsKey } from './keys.ts';
+import { migrationText } from './migrations.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
+import { finishRepairs, repairRows } from './repair.ts';
 import { databasesOf } from './rows.ts';
 import type { PlainRows, RunningCall, RuntimeFunctions } from './runtime.ts';
-import type { OperationKind, TableDefinition, TableOperation } from './types.ts';
+import type { IdPartType, OperationKind, TableDefinition, TableOperation } from './types.ts';
 
 /** The context that the runtime gives to `transact`. */
 type PlainContext = {
@@ -39,6 +42,11 @@ export type ProvidedFunctions = RuntimeFunctions & {
 export type DefinitionOutline = {
   readonly operations: Readonly<Record<string, OperationKind>>;
   readonly indexes: Readonly<Record<string, readonly string[]>>;
+  /** The remaining fields are missing in runtime 2, and if the definition has no such thing. */
+  readonly counters?: readonly string[];
+  readonly idParts?: Readonly<Record<string, readonly IdPartType[]>>;
+  /** `from` is the former collection of a move. */
+  readonly migrations?: readonly { readonly text: string; readonly from?: string }[];
 };
 /** The reply to `prepare`: what the messages of a bulk operation or an import need. */
 export type PreparedBulk = { readonly collection: string; readonly settings: unknown };
@@ -58,7 +66,20 @@ const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
 function outlineOf({ data, operations }: TableDefinition): DefinitionOutline {
   const kinds = Object.entries(operations).map(([name, { kind }]) => [name, kind]);
   const indexes = Object.entries(data.rows).map(([name, one]) => [name, Object.keys(one.indexes)]);
-  return { operations: Object.fromEntries(kinds), indexes: Object.fromEntries(indexes) };
+  const idParts = Object.entries(data.rows).flatMap(([name, one]) =>
+    one.idParts ? [[name, one.idParts]] : [],
+  );
+  const migrations = data.migrations?.map((one) => ({
+    text: migrationText(one),
+    ...('from' in one && { from: one.from }),
+  }));
+  return {
+    operations: Object.fromEntries(kinds),
+    indexes: Object.fromEntries(indexes),
+    ...(data.counters && { counters: Object.keys(data.counters) }),
+    ...(idParts.length > 0 && { idParts: Object.fromEntries(idParts) }),
+    ...(migrations && { migrations }),
+  };
 }
 
 type MessageHandler = (message: Record<string, unknown>, context: PlainContext) => unknown;
@@ -78,6 +99,18 @@ function handlersFor(
   }) as (code: string, text?: string) => never;
   const callerOf = ({ table, timeMs, from: { writer } }: PlainContext): string =>
     ids.caller ? ids.caller({ db: reading as never, table, timeMs, refuse, writer }) : writer;
+  /** `origin` tells the call `number` from all others. It is never changed, and turned into text only on demand. */
+  const derived = { number: -1, origin: null as unknown, count: 0 };
+  const deriveIdsFrom = (origin: unknown): void => {
+    derived.number = call.number;
+    derived.origin = origin;
+    derived.count = 0;
+  };
+  const newId = taking(0, 'newId', () => {
+    demand(derived.number === call.number, 'newId needs a signed call, or a call with an id');
+    const text = JSON.stringify(['row id', derived.origin, derived.count++]);
+    return hashJson(text).slice(0, digestLength);
+  });
 
   return (operation) => {
     const parse = parserOf(
@@ -92,6 +125,17 @@ function handlersFor(
       trimStreams();
       return reply;
     };
+    /** The question for an import names its collection, which it must if the import does not. */
+    const preparedCollection = (prepare: unknown): string => {
+      const { kind, collection } = operation;
+      if (kind === 'bulk' || (prepare == null && collection !== undefined)) {
+        parse(prepare);
+        return collection!;
+      }
+      const names = collection === undefined ? Object.keys(data.rows) : [collection];
+      if (names.includes(prepare as string)) return prepare as string;
+      return call.refuse('invalid-input', `"into" must be one of: ${names.join(', ')}`);
+    };
     switch (operation.kind) {
       case 'transaction':
         return (message, plain) => {
@@ -99,18 +143,20 @@ function handlersFor(
           const { table, timeMs } = plain;
           const { writer } = plain.from;
           const isOwner = plain.owners.includes(writer);
-          const context = { db, table, timeMs, refuse, emit, writer, isOwner };
+          const context = { db, table, timeMs, refuse, emit, newId, writer, isOwner };
           if (id === undefined && createdMs === undefined) return { reply: run(context, input) };
           // The host has sorted the fields of the input, so both give the same text.
           const parts = [plain.key, id, createdMs, input];
           const text = jsonWithin(parts, messageBytesMax) ?? JSON.stringify(parts);
           const digest = hashJson(text).slice(0, digestLength);
           const identified = { caller: callerOf(plain), id, createdMs, digest, lifetimeMs };
+          deriveIdsFrom([identified.caller, digest]);
           return runOnce(call, identified, () => run(context, input));
         };
       case 'signed':
         return (message, plain) => {
-          const shared = { db, table: plain.table, timeMs: plain.timeMs, refuse, emit };
+          const shared = { db, table: plain.table, timeMs: plain.timeMs, refuse, emit, newId };
+          deriveIdsFrom(message.signed);
           return runSigned(
             message,
             call.rows,
@@ -128,12 +174,29 @@ function handlersFor(
       case 'import':
         return ({ prepare }, { from: { writer } }): { reply: PreparedBulk } => {
           checkAllowed(operation, { writer, settings: reading.settings.get() }, call.refuse);
-          parse(prepare);
           const settings = call.rows.get(settingsKey);
-          return { reply: { collection: operation.collection!, settings } };
+          return { reply: { collection: preparedCollection(prepare), settings } };
         };
     }
   };
+}
+
+/** These set themselves up when they are called, because every call pays for the program's memory. */
+function runBuiltIn(
+  call: RunningCall,
+  definition: TableDefinition,
+  message: unknown,
+  { key, owners, from }: PlainContext,
+): unknown {
+  if (key === '$describe') return outlineOf(definition);
+  if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
+  if (key === '$migrate' && message === 'finish') {
+    if (!owners.includes(from.writer)) call.refuse('not-allowed', 'only an owner can finish');
+    return finishRepairs(call, definition.data);
+  }
+  if (!Array.isArray(message) || !message.every((one) => typeof one === 'string'))
+    return call.refuse('invalid-input', `the message of ${key} must be a list of keys`);
+  return (key === '$inspect' ? inspectRows : repairRows)(call, definition.data, message);
 }
 
 export function programOfDefinition(
@@ -165,8 +228,9 @@ export function programOfDefinition(
     call.timeMs = context.timeMs;
     call.number++;
     const { key } = context;
-    if (key === '$describe') return { reply: outlineOf(definition) };
-    const { kind, handle } = operations.get(key) ?? refuse('unknown-operation', key);
+    const operation = operations.get(key);
+    if (operation === undefined) return { reply: runBuiltIn(call, definition, message, context) };
+    const { kind, handle } = operation;
     if (hasOnly(message, messageFields[kind])) return handle(message, context);
     if (kind === 'signed') return refuse('invalid-request', `an end user must sign ${key}`);
     const fields = messageFields[kind].join(', ');

@@ -1,50 +1,77 @@
 /** The `db` of an operation: typed collections, counters and settings over the table's plain rows. */
 import { demand, taking } from './checks.ts';
 import { openCounter } from './counters.ts';
-import { type CollectionRules, collectionRules, moveEntries } from './indexes.ts';
-import { fitsBytes, indexStatePrefix, isStorable, rowKey, settingsKey } from './keys.ts';
+import { type CollectionRules, collectionRules } from './indexes.ts';
+import { fitsBytes, isStorable, rowKey, settingsKey } from './keys.ts';
 import { listRows, type RowRead } from './list.ts';
+import { type MigratedValues, withMigrations } from './migrations.ts';
+import type { SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
 import type { RunningCall } from './runtime.ts';
 import { type StoredValues, storedValues, type ValueFunctions } from './stored.ts';
-import type { AnyListOptions, CollectionDeclaration, DataDeclaration } from './types.ts';
+import type {
+  AnyListOptions,
+  AnyPrefixOptions,
+  CollectionDeclaration,
+  DataDeclaration,
+} from './types.ts';
+import { storedRow, upkeepOf } from './upkeep.ts';
 
 /** The message of a bulk operation has 4 KiB, for a copy of the settings and for its input. */
 const settingsBytesMax = 2_048;
 
-type OpenedCollection = Pick<CollectionDeclaration, 'indexes'> & {
+type OpenedCollection = CollectionDeclaration & {
   readonly name: string;
   readonly rules: CollectionRules;
 };
 
-function storedRow({ rows }: RunningCall, key: string): unknown {
-  return isStorable(key) ? rows.get(key) : null;
+/** The functions here take the text of an id. For ids with parts, this converts their first argument. */
+function takingIds<Rest, Result>(
+  { idParts, rules }: OpenedCollection,
+  use: (id: string, rest: Rest) => Result,
+): (id: string, rest: Rest) => Result {
+  return idParts === undefined ? use : (id, rest) => use(rules.ids.textOf(id), rest);
+}
+
+/** The runtime's shortcuts know neither moves nor ids with parts. */
+function shortcutsOf({ idParts, rules }: OpenedCollection): SchemaPatterns {
+  const isPlain = idParts === undefined && rules.moves.sources.length === 0;
+  return isPlain ? rules.patterns : { typed: null, exact: null };
 }
 
 /** Returns the function that reads a row. It tries the runtime's shortcut, which needs no other check. */
-function rowReader(call: RunningCall, { name, rules }: OpenedCollection): (id: string) => unknown {
+function rowReader(call: RunningCall, opened: OpenedCollection): (id: string) => unknown {
+  const { name, rules } = opened;
   const { readRow } = call.runtime;
-  const { typed } = rules.patterns;
+  const { typed } = shortcutsOf(opened);
   const prefix = rowKey(name, '');
   return (id) => {
     const row = typed !== null && typeof id === 'string' ? readRow(prefix + id, typed) : undefined;
     if (row !== undefined) return row;
-    const key = rowKey(name, id);
-    return rules.read(key, storedRow(call, key));
+    const key = rules.ids.keyOf(id);
+    return rules.read(key, storedRow(call, rules, key));
   };
 }
 
 function collectionReader(call: RunningCall, opened: OpenedCollection) {
-  const { name, indexes, rules } = opened;
+  const { name, indexes, idParts, rules } = opened;
   const { refuse, runtime } = call;
-  const get = rowReader(call, opened);
+  const get = takingIds<void, unknown>(opened, rowReader(call, opened));
   const answer = (read: RowRead): unknown =>
     typeof read === 'string'
       ? call.rows.get(read)
       : call.rows.range(read.prefix, { from: read.from, limit: read.limit });
-  const listed = { name, indexes, refuse, read: rules.read, compare: runtime.compare };
+  const listed = {
+    name,
+    indexes,
+    ...(idParts && { idParts }),
+    sources: rules.moves.sources,
+    refuse,
+    read: rules.read,
+    compare: runtime.compare,
+  };
   return {
-    key: taking(1, `db.${name}.key`, (id: string) => rowKey(name, id)),
+    key: taking(1, `db.${name}.key`, takingIds(opened, rules.ids.keyOf)),
     get: taking(1, `db.${name}.get`, get),
     getMany: taking(1, `db.${name}.getMany`, (ids: readonly string[]) => {
       demand(Array.isArray(ids), 'getMany takes an array of ids');
@@ -52,33 +79,31 @@ function collectionReader(call: RunningCall, opened: OpenedCollection) {
       for (let at = 0; at < ids.length; at++) rows[at] = get(ids[at]!);
       return rows;
     }),
-    list: taking(2, `db.${name}.list`, (index: string, options?: AnyListOptions) => {
-      const work = listRows({ ...listed, table: call.table, marksCursors: true }, index, options);
-      let next = work.next();
-      while (!next.done) next = work.next(next.value.map(answer));
-      return next.value;
-    }),
+    list: taking(
+      2,
+      `db.${name}.list`,
+      (by: string | AnyPrefixOptions, options?: AnyListOptions) => {
+        const work = listRows({ ...listed, table: call.table, marksCursors: true }, by, options);
+        let next = work.next();
+        while (!next.done) next = work.next(next.value.map(answer));
+        return next.value;
+      },
+    ),
   };
 }
 
 function collectionWriter(call: RunningCall, opened: OpenedCollection) {
   const { name, rules } = opened;
   const { refuse } = call;
-  const { rowText, readRow, lineOf, setLine, copy } = call.runtime;
-  const {
-    hasIndexes,
-    patterns: { exact },
-  } = rules;
+  const { readRow, lineOf, setLine, copy } = call.runtime;
+  const { hasIndexes } = rules;
+  const { keyOf } = rules.ids;
+  const { exact } = shortcutsOf(opened);
+  const hasMoves = rules.moves.sources.length > 0;
   const get = rowReader(call, opened);
   const prefix = rowKey(name, '');
-  const stateKey = indexStatePrefix + name;
-  const completeState = JSON.stringify(rules.nextState(null));
+  const { updateState, moveIn, writeEntries } = upkeepOf(call, name, rules);
   let updatedInCall = 0;
-  const updateState = (): void => {
-    const text = rowText(stateKey);
-    if (text !== completeState) call.rows.set(stateKey, rules.nextState(JSON.parse(text)));
-    updatedInCall = call.number;
-  };
   /**
    * Once the row is set, only a refusal can follow, so an author's `catch` cannot separate it from its entries.
    * @param line - The result of `lineOf`, if that has not declined.
@@ -87,52 +112,60 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
     if (id === '' || (line === undefined && !isStorable(key)))
       refuse('invalid-row', `the id of a row of ${name} is empty or too long`);
     if (updatedInCall !== call.number) updateState();
+    updatedInCall = call.number;
+    if (hasMoves) moveIn(id);
     const before = hasIndexes ? rules.storedEntries(id, call.rows.get(key)) : null;
     if (line === undefined) call.rows.set(key, row);
     else setLine(key, line);
-    if (before !== null)
-      moveEntries(id, before, rules.entriesFor(id, call.rows.get(key)), call.rows.set);
+    if (before !== null) writeEntries(id, before, rules.entriesFor(id, call.rows.get(key)));
   };
   /** Returns the schema's output, unless the shortcut has stored the row as it was given. */
   const write = (id: string, given: unknown): unknown => {
     const plainKey = exact !== null && typeof id === 'string' ? prefix + id : null;
     const line = plainKey === null ? undefined : lineOf(plainKey, exact!, given);
     if (line !== undefined) return store(id, plainKey!, given, line);
-    return parseAndStore(id, rowKey(name, id), given);
+    return parseAndStore(id, keyOf(id), given);
   };
   const parseAndStore = (id: string, key: string, given: unknown): unknown => {
-    const row = rules.parse(key, given, () => storedRow(call, key));
+    const row = rules.parse(key, given, () => storedRow(call, rules, key));
     store(id, key, row);
     return row;
   };
+  const method = <Rest>(count: 1 | 2, own: string, use: (id: string, rest: Rest) => unknown) =>
+    taking(count, `db.${name}.${own}`, takingIds(opened, use));
   return {
-    set: taking(2, `db.${name}.set`, (id: string, row: unknown) => {
+    set: method(2, 'set', (id, row: unknown) => {
       write(id, row);
     }),
-    insert: taking(2, `db.${name}.insert`, (id: string, row: unknown) => {
+    insert: method(2, 'insert', (id, row: unknown) => {
       const isFree =
         exact !== null && typeof id === 'string' && readRow(prefix + id, exact) === null;
-      if (!isFree && storedRow(call, rowKey(name, id)) !== null)
-        refuse('row-exists', rowKey(name, id));
+      if (!isFree && storedRow(call, rules, keyOf(id)) !== null) refuse('row-exists', keyOf(id));
       write(id, row);
     }),
-    update: taking(2, `db.${name}.update`, (id: string, change: (row: unknown) => unknown) => {
-      const given = change(get(id) ?? refuse('no-row', rowKey(name, id)));
+    update: method(2, 'update', (id, change: (row: unknown) => unknown) => {
+      const given = change(get(id) ?? refuse('no-row', keyOf(id)));
       return write(id, given) ?? copy(given, exact);
     }),
-    delete: taking(1, `db.${name}.delete`, (id: string) => store(id, rowKey(name, id), null)),
+    delete: method(1, 'delete', (id) => store(id, keyOf(id), null)),
   };
+}
+
+/** The settings' schema and migrations. */
+export function settingsValues(data: DataDeclaration, values: ValueFunctions): MigratedValues {
+  const plain = storedValues(data.settings, 'settings', values);
+  return withMigrations(plain, data, 'settings', () => undefined);
 }
 
 /** `read` turns the row of the settings, which can be null, into what an operation sees. */
 export function settingsRules(
-  { settings }: DataDeclaration,
+  data: DataDeclaration,
   refuse: Refuser,
   values: ValueFunctions,
 ): { readonly read: (row: unknown) => unknown; readonly write: StoredValues['write'] } {
-  const { read, write } = storedValues(settings, 'settings', values);
+  const { read, write } = settingsValues(data, values);
   const missing = (text: string): never => refuse('no-settings', text);
-  return { read: (row) => settings && read(row ?? {}, 'settings', missing), write };
+  return { read: (row) => data.settings && read(row ?? {}, 'settings', missing), write };
 }
 
 function settingsOf(call: RunningCall, data: DataDeclaration) {
@@ -156,8 +189,8 @@ export function databasesOf(call: RunningCall, data: DataDeclaration) {
   const reading: Record<string, object> = {};
   const writing: Record<string, object> = {};
   for (const [name, declared] of Object.entries(data.rows)) {
-    const rules = collectionRules(name, declared, call.refuse, call.runtime);
-    const opened = { name, indexes: declared.indexes, rules };
+    const rules = collectionRules(data, name, call.refuse, call.runtime);
+    const opened = { ...declared, name, rules };
     reading[name] = collectionReader(call, opened);
     writing[name] = { ...reading[name], ...collectionWriter(call, opened) };
   }

@@ -102,6 +102,8 @@ export type StoredValues = {
     storedOf: () => unknown,
     refuse: (text: string) => never,
   ) => unknown;
+  /** The path of a field that the schema does not know, in a value that it accepts. */
+  readonly unknownField: (stored: unknown) => FieldPath | null;
 };
 
 /** Transactions and bulk operations share these, because each message pays for the memory of both. */
@@ -204,5 +206,13 @@ export function storedValues(
     return withUnknown(input, result.value, isUnknown, refuseAt);
   };
 
-  return { patterns, read, write };
+  const unknownField: StoredValues['unknownField'] = (stored) => {
+    const result = matches(stored, patterns.typed) ? null : run(sorted(stored));
+    if (result === null || result.issues !== undefined) return null;
+    const dropped: FieldPath[] = [];
+    merged(stored, result.value, ({ path, isDropped }) => isDropped && dropped.push(path) > 0);
+    return dropped[0] ?? null;
+  };
+
+  return { patterns, read, write, unknownField };
 }

@@ -21,17 +21,58 @@ export type SchemaOutput<S> = S extends StandardSchema<unknown, infer Output> ? 
 
 export type IndexGroup = string | number | boolean;
 export type IndexSortValue = string | number;
-type RowFunction<Row, Result> = (row: Row, id: string) => Result | null | undefined;
+type RowFunction<Row, Id, Result> = (row: Row, id: Id) => Result | null | undefined;
 
-export type IndexFunctions<Row> = {
-  readonly group?: RowFunction<Row, IndexGroup>;
-  readonly sort?: RowFunction<Row, string> | RowFunction<Row, number>;
+export type IndexFunctions<Row, Id = string> = {
+  readonly group?: RowFunction<Row, Id, IndexGroup>;
+  readonly sort?: RowFunction<Row, Id, string> | RowFunction<Row, Id, number>;
+  /** No two rows can have the same group, or with `sort` the same group and sort value. */
+  readonly unique?: boolean;
 };
+
+export type IdPartType = 'string' | 'number';
+export type RowId = string | readonly (string | number)[];
+
+/** The id for a collection's `idParts`, which can be undefined. */
+export type IdWithParts<Parts> = Parts extends readonly IdPartType[]
+  ? { readonly [At in keyof Parts]: Parts[At] extends 'number' ? number : string }
+  : string;
+export type IdOf<C> = C extends { readonly idParts: infer Parts } ? IdWithParts<Parts> : string;
+type PrefixOf<Id> = Id extends readonly [...infer Start, unknown]
+  ? Start extends []
+    ? never
+    : Readonly<Start> | PrefixOf<Start>
+  : never;
 
 export type CollectionDeclaration<
   S = StandardSchema,
-  Indexes = Readonly<Record<string, IndexFunctions<never>>>,
-> = { readonly schema: S; readonly indexes: Indexes };
+  Indexes = Readonly<Record<string, IndexFunctions<never, never>>>,
+> = { readonly schema: S; readonly indexes: Indexes; readonly idParts?: readonly IdPartType[] };
+
+/** A row of an earlier definition, whose type the present one no longer has. */
+// biome-ignore lint/suspicious/noExplicitAny: a migration's result is checked against the schema instead
+export type OldRow = any;
+
+/** Changes the old rows of a collection, or the settings. */
+export type RowChange = { readonly over: string } & (
+  | { readonly rename: Readonly<Record<string, string>> }
+  | { readonly remove: readonly string[] }
+  | { readonly fill: Readonly<Record<string, (row: OldRow, id: OldRow) => unknown>> }
+  | {
+      /** True for an old row, and false for whatever `run` returns or an operation writes. */
+      readonly when: (row: OldRow, id: OldRow) => boolean;
+      readonly run: (row: OldRow, id: OldRow) => unknown;
+    }
+);
+
+/** Moves the rows of a former collection, with their ids. `into: null` deletes them. */
+export type CollectionMove = {
+  readonly from: string;
+  readonly into: string | null;
+  readonly when?: (row: OldRow) => boolean;
+};
+
+export type Migration = RowChange | CollectionMove;
 
 export type StreamDeclaration = { readonly schema: StandardSchema; readonly lifetimeMs: number };
 
@@ -50,6 +91,7 @@ export type DataDeclaration = {
   readonly settings?: StandardSchema;
   readonly events?: Readonly<Record<string, StreamDeclaration>>;
   readonly refusals?: readonly string[];
+  readonly migrations?: readonly Migration[];
 };
 
 /** The result of `defineData` or of `defineTable`. */
@@ -88,38 +130,42 @@ type BoundsOfIndex<Index> = PageBounds &
 export type ListArguments<Index, More = unknown> = Index extends { readonly group: infer F }
   ? [options: BoundsOfIndex<Index> & More & { readonly group: ResultOfIndex<F> }]
   : [options?: BoundsOfIndex<Index> & More];
+/** The options of a list of the rows whose ids begin with the same parts. */
+export type PrefixOptions<C> = PageBounds & { readonly prefix: PrefixOf<IdOf<C>> };
+export type AnyPrefixOptions = PageBounds & { readonly prefix?: unknown };
 export type AnyListOptions = PageBounds &
   SortBounds<IndexSortValue> & { readonly group?: IndexGroup | undefined };
 
 /** `next` is null on the last page. */
-export type IndexPage<Row> = {
-  readonly rows: { readonly id: string; readonly value: Row }[];
+export type IndexPage<Row, Id = string> = {
+  readonly rows: { readonly id: Id; readonly value: Row }[];
   readonly next: string | null;
 };
 
+/** What only a collection with `idParts` has. */
+export type WithIdParts<C, Extra> = IdOf<C> extends string ? unknown : Extra;
+
 export type CollectionReader<C extends CollectionDeclaration> = {
-  readonly get: (id: string) => SchemaOutput<C['schema']> | null;
+  readonly get: (id: IdOf<C>) => SchemaOutput<C['schema']> | null;
   /** The row of each id, in the same order. */
-  readonly getMany: (ids: readonly string[]) => (SchemaOutput<C['schema']> | null)[];
-  readonly list: <Name extends keyof C['indexes'] & string>(
+  readonly getMany: (ids: readonly IdOf<C>[]) => (SchemaOutput<C['schema']> | null)[];
+  readonly list: (<Name extends keyof C['indexes'] & string>(
     index: Name,
     ...options: ListArguments<C['indexes'][Name]>
-  ) => IndexPage<SchemaOutput<C['schema']>>;
+  ) => IndexPage<SchemaOutput<C['schema']>, IdOf<C>>) &
+    WithIdParts<C, (options: PrefixOptions<C>) => IndexPage<SchemaOutput<C['schema']>, IdOf<C>>>;
   /** The row's key in the table. */
-  readonly key: (id: string) => string;
+  readonly key: (id: IdOf<C>) => string;
 };
 
-export type CollectionWriter<S> = {
+export type CollectionWriter<S, Id = string> = {
   /** Creates or replaces a row. */
-  readonly set: (id: string, row: SchemaInput<S>) => void;
+  readonly set: (id: Id, row: SchemaInput<S>) => void;
   /** Refuses the call with `row-exists` if the id is taken. */
-  readonly insert: (id: string, row: SchemaInput<S>) => void;
+  readonly insert: (id: Id, row: SchemaInput<S>) => void;
   /** Returns the new row. Refuses the call with `no-row` if there is none. */
-  readonly update: (
-    id: string,
-    change: (row: SchemaOutput<S>) => SchemaInput<S>,
-  ) => SchemaOutput<S>;
-  readonly delete: (id: string) => void;
+  readonly update: (id: Id, change: (row: SchemaOutput<S>) => SchemaInput<S>) => SchemaOutput<S>;
+  readonly delete: (id: Id) => void;
 };
 
 export type CounterReader = {
@@ -141,7 +187,10 @@ type ReadableRows<T extends WithData> = {
 };
 
 type WritableRows<T extends WithData> = {
-  readonly [Name in keyof CollectionsOf<T>]: CollectionWriter<CollectionsOf<T>[Name]['schema']>;
+  readonly [Name in keyof CollectionsOf<T>]: CollectionWriter<
+    CollectionsOf<T>[Name]['schema'],
+    IdOf<CollectionsOf<T>[Name]>
+  >;
 } & { readonly [Name in CounterNames<T>]: CounterWriter } & {
   readonly settings: { readonly set: (value: SchemaInput<SettingsSchema<T>>) => void };
 };
@@ -164,6 +213,8 @@ export type WriteContext<T extends WithData> = QueryContext<T> & {
     stream: Name,
     value: SchemaInput<StreamsOf<T>[Name]>,
   ) => void;
+  /** Another unique id for a row each time. Only a signed call, or one with an id, can use it. */
+  readonly newId: () => string;
 };
 
 /** What a transaction can use. */
@@ -186,9 +237,9 @@ export type BulkCaller<T extends WithData> = {
 declare const removalBrand: unique symbol;
 export type RowRemoval = { readonly [removalBrand]: true };
 
-export type BulkContext<T extends WithData, Row> = BulkCaller<T> &
+export type BulkContext<T extends WithData, Row, Id = string> = BulkCaller<T> &
   Pick<QueryContext<T>, 'timeMs' | 'refuse'> & {
-    readonly id: string;
+    readonly id: Id;
     readonly row: Row;
     /** Return its result to delete the row. */
     readonly remove: () => RowRemoval;
@@ -211,6 +262,7 @@ export type TableOperation<Kind = OperationKind, Input = unknown, Reply = unknow
   readonly input?: StandardSchema | undefined;
   readonly run?: (context: object, input: unknown) => unknown;
   readonly hint?: (input: unknown) => unknown;
+  /** Missing in an import for any collection. */
   readonly collection?: string;
   readonly allow?: (caller: object) => unknown;
   /** Exists only for the type checker. */

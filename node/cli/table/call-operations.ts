@@ -28,7 +28,9 @@ import { showSplit } from './split-lines.ts';
 import type { TicketFolder } from './tickets.ts';
 
 type OperationCall = OptionValues<typeof inputFileOptions> &
-  Readonly<Record<'maxAge' | 'id' | 'receipt' | 'from' | 'dataDir', string | undefined>> & {
+  Readonly<
+    Record<'maxAge' | 'id' | 'receipt' | 'from' | 'into' | 'dataDir', string | undefined>
+  > & {
     readonly context: Context;
     readonly session: TableSession;
     readonly address: Uint8Array;
@@ -208,13 +210,13 @@ async function callBulk(call: OperationCall) {
 
 /** An import never changes an existing row, so it needs no ticket. */
 async function callImport(call: OperationCall) {
-  const { context, access, operation } = call;
+  const { context, access, operation, into } = call;
   const hint = 'Add --from FILE --key COLUMN.';
   const source = await openInputFile(call.from, call, context, hint);
   if (source === undefined) throw usageError(`${operation} is an import, which needs a file`, hint);
   const display = context.output.progress();
   const startedAt = performance.now();
-  const rows = await rowsToImport(access, operation, source, (done, total) =>
+  const rows = await rowsToImport(access, operation, { ...source, into }, (done, total) =>
     display.show({
       state: 'checking the file',
       elapsedMs: performance.now() - startedAt,
@@ -222,7 +224,7 @@ async function callImport(call: OperationCall) {
     }),
   ).finally(display.end);
   const outcome = await withProgress(call, (options) =>
-    importRows(access, operation, rows(), options),
+    importRows(access, operation, rows(), { ...options, into }),
   ).catch((error: unknown) => {
     const totals = error instanceof TableError ? error.detail.import : undefined;
     if (totals === undefined) throw error;

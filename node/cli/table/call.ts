@@ -26,6 +26,7 @@ const options = {
   fuel: fuelOption,
   receipt: fileOption('Output file for the receipt of a bulk operation.'),
   from: { kind: 'source', placeholder: 'FILE', describe: 'File with the rows of an import.' },
+  into: textOption('COLLECTION', 'Collection for an import that does not name one.'),
   ...inputFileOptions,
 } as const;
 
@@ -33,7 +34,7 @@ const kinds = {
   query: { title: 'a query', takes: ['input', 'maxAge'] },
   transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs'] },
   bulk: { title: 'a bulk operation', takes: ['input', 'fuel', 'receipt'] },
-  import: { title: 'an import', takes: ['fuel', 'from', ...Object.keys(inputFileOptions)] },
+  import: { title: 'an import', takes: ['fuel', 'from', 'into', ...Object.keys(inputFileOptions)] },
   reindex: { title: 'a built-in operation', takes: ['input', 'fuel'] },
 };
 type CallKind = keyof typeof kinds;

@@ -24,6 +24,7 @@ import { costLine } from './applied-lines.ts';
 import { tableApply } from './apply.ts';
 import { readingsOf } from './backup.ts';
 import { tableCall } from './call.ts';
+import { tableDeploy, warnOfDangers } from './deploy.ts';
 import { tableMirror, tableWatch } from './follow.ts';
 import { inputFileOptions, openInputFile, openRowsFile } from './input-file.ts';
 import {
@@ -208,13 +209,16 @@ const configure = defineCommand({
         'there is nothing to change',
         'Give --program or --writers, or --owners, --threshold, --bulk or --seal.',
       );
-    return withTables(context, values, 'write', async ({ tables, table, genesis }) => {
+    return withTables(context, values, 'write', async (opened) => {
+      const { tables, table, genesis } = opened;
       const before = await tables.status(table);
-      const view = await tables.configure(table, {
+      const settings = {
         ...(await ownerSettings(values, genesis)),
         program: program === undefined ? undefined : await programOf(program, context),
         writers: await writersOf(values.writers, genesis),
-      });
+      };
+      await warnOfDangers(context, opened, settings.program);
+      const view = await tables.configure(table, settings);
       const removed = before.writers?.filter((one) => view.writers?.includes(one) === false) ?? [];
       if (removed.length > 0)
         context.output.warn(
@@ -296,6 +300,7 @@ const remove = defineCommand({
 
 export const tableCommands = [
   create,
+  tableDeploy,
   tableCall,
   tableApply,
   ...tableReadCommands,

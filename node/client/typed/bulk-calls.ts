@@ -1,10 +1,13 @@
 /** Sends the batches of bulk operations, imports and the building of indexes. */
 
 import { unhex } from '../../../protocol/bytes.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
-import { idOfKey, rowKey, sliceCount } from '../../definition/keys.ts';
+import { sliceCount } from '../../definition/keys.ts';
 import type { DefinitionOutline, PreparedBulk } from '../../definition/program.ts';
 import { readRefusal } from '../../definition/refusals.ts';
+import { idRules } from '../../definition/row-ids.ts';
+import type { RowId } from '../../definition/types.ts';
 import {
   batchesOf,
   checkedValue,
@@ -20,8 +23,8 @@ import { beforeWrite } from './calls.ts';
 import { askProgram } from './reads.ts';
 
 /** `line` is for refusals. Default: the row's position, from 1. */
-export type ImportedRow<Value = unknown> = {
-  readonly id: string;
+export type ImportedRow<Value = unknown, Id = string> = {
+  readonly id: Id;
   readonly value: Value;
   readonly line?: number | undefined;
 };
@@ -134,35 +137,52 @@ export async function runBulkOperation(
 export type PreparedImport = Pick<DefinitionOutline, 'indexes'> & {
   readonly collection: string;
   readonly version: number;
-  readonly lineOf: (row: ImportedRow) => TableMessage;
+  /** An id with parts can be given as its JSON, which is how a file has it. */
+  readonly lineOf: (row: ImportedRow<unknown, RowId>) => TableMessage;
+  /** The id of a key of the collection, as a string or as JSON. Null for any other key. */
+  readonly idOfKey: (key: string) => string | null;
 };
+
+/** `into` names the collection, if the import does not. */
+export type ImportOptions = BulkCallOptions & { readonly into?: string | undefined };
+
+/** Leaves a text that is not JSON to the message about the form of an id. */
+function parsedId(id: RowId): unknown {
+  return typeof id === 'string' ? (unlessThrown(SyntaxError, () => JSON.parse(id)) ?? id) : id;
+}
 
 export async function prepareImport(
   access: TableAccess,
   name: string,
-  options: BulkCallOptions = {},
+  { into, ...options }: ImportOptions = {},
 ): Promise<PreparedImport> {
-  const question = { key: name, message: { prepare: null } };
+  const question = { key: name, message: { prepare: into ?? null } };
   const { value, version } = await askFirst<PreparedBulk>(access, question, options);
   const { collection, settings } = value;
-  const { indexes } = await describeTable(access, options);
-  const lineOf = ({ id, value: input, line }: ImportedRow): TableMessage => ({
-    key: rowKey(collection, id),
+  const { indexes, idParts } = await describeTable(access, options);
+  const parts = idParts?.[collection];
+  const { keyOf, textOf, textOfKey, idOf } = idRules(collection, parts);
+  const idOfKey = (key: string): string | null => {
+    const text = textOfKey(key);
+    return text === null || parts === undefined ? text : JSON.stringify(idOf(text));
+  };
+  const lineOf: PreparedImport['lineOf'] = ({ id, value: input, line }) => ({
+    key: keyOf(textOf(parts === undefined ? id : parsedId(id))),
     message: { bulk: name, settings, input },
     ...(line !== undefined && { line }),
   });
-  return { collection, indexes, version, lineOf };
+  return { collection, indexes, version, lineOf, idOfKey };
 }
 
 /** @throws TableError TABLE_ROWS_REFUSED, after the other rows have been imported */
 export async function importRows(
   access: TableAccess,
   name: string,
-  rows: Streamed<ImportedRow>,
-  options: BulkCallOptions = {},
+  rows: Streamed<ImportedRow<unknown, RowId>>,
+  { into, ...options }: ImportOptions = {},
 ): Promise<BulkOutcome & { readonly imported: number }> {
-  const prepared = await prepareImport(access, name, options);
-  const { collection, indexes, lineOf } = prepared;
+  const prepared = await prepareImport(access, name, { ...options, into });
+  const { collection, indexes, lineOf, idOfKey } = prepared;
   const indexCount = indexes[collection]?.length || 1;
   async function* lines(): AsyncGenerator<TableMessage> {
     for await (const row of rows) yield lineOf(row);
@@ -177,7 +197,7 @@ export async function importRows(
       if (totals.refused === 0) sent.push(one);
       const inOrder = (one.refusals ?? []).toSorted((a, b) => a.line! - b.line!);
       for (const { key, line, reason } of inOrder.slice(0, listedRefusalsMax - totals.rows.length))
-        totals.rows.push({ id: idOfKey(collection, key) ?? '', line, ...readRefusal(reason) });
+        totals.rows.push({ id: idOfKey(key) ?? '', line, ...readRefusal(reason) });
     }
   } catch (error) {
     throw asWriteError(error, totals.imported > 0);

@@ -4,14 +4,18 @@ import type {
   CollectionDeclaration,
   CollectionsOf,
   CounterNames,
+  IdOf,
   IndexGroup,
   IndexPage,
   ListArguments,
   OwnRefusal,
+  PrefixOptions,
+  SchemaInput,
   SchemaOutput,
   StreamsOf,
   TableDefinition,
   TableOperation,
+  WithIdParts,
 } from '../../definition/types.ts';
 import type { Streamed } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
@@ -62,36 +66,65 @@ type MethodsByKind<Input, Reply, Refusal> = {
     ) => AsyncIterable<LiveAnswer<Reply>>;
   };
   bulk: (...given: CallArguments<Input, TicketedOptions>) => Promise<BulkOutcome>;
-  import: (
-    rows: Streamed<ImportedRow<Input>>,
-    options?: BulkCallOptions,
-  ) => Promise<BulkOutcome & { readonly imported: number }>;
+  import: (rows: Streamed<ImportedRow<Input>>, options?: BulkCallOptions) => ImportOutcome;
 };
 
-type OperationMethod<O extends TableOperation, Refusal> = MethodsByKind<
-  SentInput<NonNullable<O['types']>['input']>,
-  SentReply<NonNullable<O['types']>['reply']>,
-  Refusal
->[O['kind']];
+type ImportOutcome = Promise<BulkOutcome & { readonly imported: number }>;
+type RowsOf<C extends CollectionDeclaration> = Streamed<
+  ImportedRow<SchemaInput<C['schema']>, IdOf<C>>
+>;
 
-type CollectionClient<C extends CollectionDeclaration, Row = SchemaOutput<C['schema']>> = {
+/** `Into` is the collection that the import names, if any. */
+type ImportMethod<Rows extends CollectionsOf<TableDefinition>, Into> = [Into] extends [never]
+  ? <Name extends keyof Rows>(
+      rows: RowsOf<Rows[NoInfer<Name>]>,
+      options: BulkCallOptions & { readonly into: Name },
+    ) => ImportOutcome
+  : (rows: RowsOf<Rows[Into & keyof Rows]>, options?: BulkCallOptions) => ImportOutcome;
+
+type OperationMethod<O extends TableOperation, T extends TableDefinition> = O extends {
+  readonly kind: 'import';
+  readonly into?: (infer Into)[];
+}
+  ? ImportMethod<CollectionsOf<T>, Into>
+  : MethodsByKind<
+      SentInput<NonNullable<O['types']>['input']>,
+      SentReply<NonNullable<O['types']>['reply']>,
+      RefusalOf<T>
+    >[O['kind']];
+
+type CollectionClient<
+  C extends CollectionDeclaration,
+  Row = SchemaOutput<C['schema']>,
+  Id = IdOf<C>,
+> = {
   /** `value` is null if there is no such row. */
-  readonly get: (id: string, options?: RecencyOptions) => Promise<ProvedValue<Row | null>>;
-  readonly list: <Name extends keyof C['indexes'] & string>(
+  readonly get: (id: Id, options?: RecencyOptions) => Promise<ProvedValue<Row | null>>;
+  readonly list: (<Name extends keyof C['indexes'] & string>(
     index: Name,
     ...options: ListArguments<C['indexes'][Name], RecencyOptions>
-  ) => Promise<IndexPage<Row> & ReadPoint>;
+  ) => Promise<IndexPage<Row, Id> & ReadPoint>) &
+    WithIdParts<
+      C,
+      (options: PrefixOptions<C> & RecencyOptions) => Promise<IndexPage<Row, Id> & ReadPoint>
+    >;
+  /** Yields every row of one version, in no particular order. It needs no index, but downloads the whole table. */
+  readonly all: (options?: RecencyOptions) => AsyncIterable<ProvedValue<Row> & { readonly id: Id }>;
   /** Yields the row or null, and then each change. */
-  readonly watch: (id: string, options?: LiveOptions) => AsyncIterable<LiveAnswer<Row | null>>;
+  readonly watch: (id: Id, options?: LiveOptions) => AsyncIterable<LiveAnswer<Row | null>>;
   /** Yields one page of a list, and then each change. */
-  readonly watchList: <Name extends keyof C['indexes'] & string>(
+  readonly watchList: (<Name extends keyof C['indexes'] & string>(
     index: Name,
     ...options: ListArguments<C['indexes'][Name], LiveOptions>
-  ) => AsyncIterable<LiveAnswer<IndexPage<Row>>>;
+  ) => AsyncIterable<LiveAnswer<IndexPage<Row, Id>>>) &
+    WithIdParts<
+      C,
+      (options: PrefixOptions<C> & LiveOptions) => AsyncIterable<LiveAnswer<IndexPage<Row, Id>>>
+    >;
   /** A file for `anwansi verify` that shows the ids of all rows in a group, and that there are no others. */
   readonly proveGroup: (index: keyof C['indexes'], group: IndexGroup) => Promise<Uint8Array>;
   /** The row's key in the table. */
-  readonly key: (id: string) => string;
+  readonly key: (id: Id) => string;
 };
 
 type CounterClient = {
@@ -111,7 +144,7 @@ type StreamClient<Value> = {
 
 /** A table with one method for each operation of its definition. Everything that it returns is verified. */
 export type TableClient<T extends TableDefinition> = {
-  readonly [Name in keyof T['operations']]: OperationMethod<T['operations'][Name], RefusalOf<T>>;
+  readonly [Name in keyof T['operations']]: OperationMethod<T['operations'][Name], T>;
 } & {
   readonly $rows: {
     readonly [Name in keyof CollectionsOf<T>]: CollectionClient<CollectionsOf<T>[Name]>;

@@ -141,9 +141,9 @@ export function typedClient<T extends TableDefinition>(
     Object.fromEntries(Object.entries(parts).map(([name, one]) => [name, open(access, name, one)]));
   return {
     ...each(operations, methodOf.bind(null, data, live)),
-    $rows: each(data.rows, (_, name, declared) => ({
-      ...collectionOf(access, name, declared),
-      ...collectionWatchers(live, name, declared),
+    $rows: each(data.rows, (_, name) => ({
+      ...collectionOf(access, name, data),
+      ...collectionWatchers(live, name, data),
     })),
     $counters: each(data.counters ?? {}, (_, name) => ({
       ...counterOf(access, name),

@@ -11,7 +11,7 @@ import type { SequenceTask } from '../../../protocol/table/transact/sequence.ts'
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { triePathOf } from '../../../protocol/table/trie/path.ts';
 import { pathQuery, type TrieQuery } from '../../../protocol/table/trie/view.ts';
-import type { HostRows } from '../../base/interfaces.ts';
+import type { HostRows, TransactOutcome } from '../../base/interfaces.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
 import { separator } from '../../definition/keys.ts';
@@ -153,6 +153,43 @@ function taskOf(
   };
 }
 
+type FinishedRun = Extract<TransactOutcome, { readonly kind: 'transacted' }>;
+
+async function runTask(
+  { executor, programPath, signal }: TableSandbox,
+  task: SequenceTask,
+  rows: HostRows,
+): Promise<FinishedRun> {
+  assert(executor.transact !== undefined, "a client's sandbox runs transactions");
+  const ran = await executor.transact({ programPath, task, rows, explains: true }, signal);
+  signal.throwIfAborted();
+  if (ran.kind === 'transacted') return ran;
+  throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${ran.reason}`);
+}
+
+function replyOf(key: string, { result, notes }: FinishedRun): unknown {
+  if (result.end !== 'done') throw callFailed(key, 'it reads too many rows', null);
+  const outcome = parseOutcome(result.outcomes[0]!);
+  if (outcome.cause === null) return (outcome.reply as CallReply).reply;
+  if (outcome.cause === 'refused') throw new RefusalError(key, readRefusal(outcome.reason));
+  throw callFailed(key, outcome.reason, notes[0]!.source);
+}
+
+/** Runs a message in any program, as if the table had only some rows. @param values - The JSON of each key. */
+export async function askWithRows<Value>(
+  version: OpenedVersion,
+  sandbox: TableSandbox,
+  line: TableMessage,
+  values: ReadonlyMap<string, string>,
+): Promise<Value> {
+  const rows: HostRows = {
+    ...hostRowsOf(() => []),
+    rows: (keys) => keys.map((key) => [values.get(key) ?? 'null', 0]),
+  };
+  const task = taskOf(version, '0'.repeat(64), line);
+  return replyOf(line.key, await runTask(sandbox, task, rows)) as Value;
+}
+
 /**
  * Runs a message that only reads, on this computer. Only a run that has missed no row counts. After any other,
  * a *scouting* run gets stand-ins for the missing rows, and the rows that either run has missed are fetched
@@ -170,13 +207,10 @@ export async function askProgram<Value>(
     opened,
     rowStandIns(collections),
   );
-  const ask = async ({ executor, programPath, signal }: TableSandbox): Promise<unknown> => {
-    assert(executor.transact !== undefined, "a client's sandbox runs transactions");
+  const ask = async (sandbox: TableSandbox): Promise<unknown> => {
+    const { executor, programPath, signal } = sandbox;
     for (let runs = 0; runs <= transactLimits.keys; runs++) {
-      const ran = await executor.transact({ programPath, task, rows, explains: true }, signal);
-      signal.throwIfAborted();
-      if (ran.kind === 'local')
-        throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${ran.reason}`);
+      const ran = await runTask(sandbox, task, rows);
       if (!isComplete()) {
         // Stand-ins can lead a query in a circle, which only fuel ends. The source counts none.
         const used = ran.notes[0]?.fuel ?? 0n;
@@ -187,17 +221,12 @@ export async function askProgram<Value>(
           rows: scoutingRows,
           explains: false,
         };
-        if (used > 0n && mayScout()) await executor.transact(scouting, signal);
+        if (used > 0n && mayScout()) await executor.transact!(scouting, signal);
         await fetchMissing();
         continue;
       }
       opened.narrowReads?.(usedQueries());
-      if (ran.result.end !== 'done') break;
-      const outcome = parseOutcome(ran.result.outcomes[0]!);
-      if (outcome.cause === null) return (outcome.reply as CallReply).reply;
-      if (outcome.cause === 'refused')
-        throw new RefusalError(line.key, readRefusal(outcome.reason));
-      throw callFailed(line.key, outcome.reason, ran.notes[0]!.source);
+      return replyOf(line.key, ran);
     }
     throw callFailed(line.key, 'it reads too many rows', null);
   };

@@ -1,14 +1,13 @@
 /** The `watch` functions of a typed client. Each repeats the ordinary read that it belongs to. */
 import { taking } from '../../definition/checks.ts';
-import type {
-  AnyListOptions,
-  CollectionDeclaration,
-  DataDeclaration,
-} from '../../definition/types.ts';
+import type { DataDeclaration, RowId } from '../../definition/types.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
-import { collectionOf, counterOf } from './collections.ts';
+import type { TableAccess } from './access.ts';
+import { collectionOf, counterOf, type ListOptions } from './collections.ts';
 import type { LiveOptions, WatchRead } from './live.ts';
 import { askProgram } from './reads.ts';
+
+type WatchedList = ListOptions & LiveOptions;
 
 export function queryWatchers(live: WatchRead, key: string, rows: DataDeclaration['rows']): object {
   const watch = (query: unknown, options?: LiveOptions) => {
@@ -25,23 +24,21 @@ export function counterWatchers(live: WatchRead, name: string): object {
   return { watch: taking(2, 'watch', watch) };
 }
 
-export function collectionWatchers(
-  live: WatchRead,
-  name: string,
-  declared: CollectionDeclaration,
-): object {
-  const watch = (id: string, options?: LiveOptions) =>
-    live(async (at) => (await collectionOf(at, name, declared).get(id)).value, options);
-  const watchList = (
-    index: string,
-    { maxAgeMs, signal, ...bounds }: AnyListOptions & LiveOptions = {},
-  ) =>
-    live(
-      async (at) => {
-        const { rows, next } = await collectionOf(at, name, declared).list(index, bounds);
-        return { rows, next };
-      },
-      { maxAgeMs, signal },
-    );
+export function collectionWatchers(live: WatchRead, name: string, data: DataDeclaration): object {
+  const watch = (given: RowId, options?: LiveOptions) => {
+    const id = structuredClone(given);
+    return live(async (at) => (await collectionOf(at, name, data).get(id)).value, options);
+  };
+  const watchList = (by: string | WatchedList, options: WatchedList = {}) => {
+    const isIndex = typeof by === 'string';
+    const { maxAgeMs, signal, ...given } = isIndex ? options : (by ?? {});
+    const bounds = structuredClone(given);
+    const read = async (at: TableAccess) => {
+      const { list } = collectionOf(at, name, data);
+      const { rows, next } = await (isIndex ? list(by, bounds) : list(bounds));
+      return { rows, next };
+    };
+    return live(read, { maxAgeMs, signal });
+  };
   return { watch: taking(2, 'watch', watch), watchList: taking(2, 'watchList', watchList) };
 }

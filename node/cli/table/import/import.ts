@@ -11,9 +11,8 @@
  */
 import { checkRows } from '../../../client/tables/admin/check-rows.ts';
 import type { TableAccess } from '../../../client/typed/access.ts';
-import { prepareImport } from '../../../client/typed/bulk-calls.ts';
+import { type PreparedImport, prepareImport } from '../../../client/typed/bulk-calls.ts';
 import { isRecord } from '../../../definition/checks.ts';
-import { idOfKey } from '../../../definition/keys.ts';
 import type { InputFile } from '../../../program/input.ts';
 import type { TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted } from '../../../verifier/tables/error.ts';
@@ -37,8 +36,14 @@ import { type Trial, withTrial } from './trial.ts';
 
 type SurveyedFile = Survey & {
   readonly source: ImportSource;
-  readonly collection: string;
+  readonly idOfKey: PreparedImport['idOfKey'];
   readonly note: (text: string) => void;
+};
+
+type ImportedFile = {
+  readonly file: InputFile;
+  readonly options: RowFileOptions;
+  readonly into?: string | undefined;
 };
 
 const storedRows = ({ rows }: TriedSample): TriedSample['rows'] =>
@@ -82,12 +87,12 @@ async function omitsKeyField(
 
 /** Returns a function that reads the rows of the collection, with the readings that suit the schema. */
 async function fittedRows(
-  { source, collection, isExport, sample, note }: SurveyedFile,
+  { source, idOfKey, isExport, sample, note }: SurveyedFile,
   trial: Trial,
 ): Promise<() => AsyncIterable<SourceRow>> {
   const keyName = isExport ? undefined : source.keyName;
   const sourceRow = ({ key, value, line }: TableRow): SourceRow | null => {
-    const id = isExport ? idOfKey(collection, key) : key;
+    const id = isExport ? idOfKey(key) : key;
     if (id === null || value === null) return null;
     return { id, value: keyName === undefined ? value : { ...value!, [keyName]: id }, line: line! };
   };
@@ -130,19 +135,16 @@ async function fittedRows(
 export async function rowsToImport(
   access: TableAccess,
   operation: string,
-  { file, options }: { readonly file: InputFile; readonly options: RowFileOptions },
+  { file, options, into }: ImportedFile,
   onProgress: (done: number, total: number) => void = () => {},
 ): Promise<() => AsyncIterable<SourceRow>> {
   const { note } = options;
-  const prepared = await prepareImport(access, operation);
+  const prepared = await prepareImport(access, operation, { into });
   const source = await openSource(file, options);
   if (source === null) return async function* () {};
   const found = await survey(source, prepared, note);
   return withTrial(access, prepared, async (trial) => {
-    const rows = await fittedRows(
-      { ...found, source, collection: prepared.collection, note },
-      trial,
-    );
+    const rows = await fittedRows({ ...found, source, idOfKey: prepared.idOfKey, note }, trial);
     const onTried = (done: number): void => {
       if (done < found.rowCount) onProgress(done, found.rowCount);
     };

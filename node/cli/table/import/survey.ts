@@ -2,7 +2,7 @@
 import { counted } from '../../../base/text.ts';
 import type { PreparedImport } from '../../../client/typed/bulk-calls.ts';
 import { isRecord } from '../../../definition/checks.ts';
-import { idOfKey, indexStatePrefix } from '../../../definition/keys.ts';
+import { indexStatePrefix } from '../../../definition/keys.ts';
 import type { TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted } from '../../../verifier/tables/error.ts';
 import type { ImportSource } from './source.ts';
@@ -15,7 +15,7 @@ const sampleLengthMax = 2 ** 21;
 const namedCollectionsMax = 64;
 
 /** Looks at every key of a file. An export has the state of an index, or only keys of this definition. */
-function keyCensus({ collection, indexes }: PreparedImport) {
+function keyCensus({ collection, indexes, idOfKey }: PreparedImport) {
   const otherRows = new Map<string, number>();
   const counts = { own: 0, internal: 0, plain: 0 };
   let hasIndexState = false;
@@ -25,7 +25,7 @@ function keyCensus({ collection, indexes }: PreparedImport) {
     const isKnown = Object.hasOwn(indexes, name);
     hasIndexState ||= key.startsWith(indexStatePrefix);
     if (isKnown) prefixed ??= key;
-    if (idOfKey(collection, key) !== null) counts.own++;
+    if (idOfKey(key) !== null) counts.own++;
     else if (name !== '' && index === undefined && otherRows.size < namedCollectionsMax)
       otherRows.set(name, (otherRows.get(name) ?? 0) + 1);
     else counts.internal++;
@@ -87,14 +87,14 @@ export async function survey(
   prepared: PreparedImport,
   note: (text: string) => void,
 ): Promise<Survey> {
-  const { collection } = prepared;
+  const { idOfKey } = prepared;
   // An export calls its column `key`, so ids from any other column are taken as they are.
   const census = (source.keyName ?? 'key') === 'key' ? keyCensus(prepared) : null;
   const own = rowSample(source);
   const others = rowSample(source);
   for await (const row of source.rows()) {
     census?.add(row.key);
-    if (row.value !== null) (idOfKey(collection, row.key) === null ? others : own).add(row);
+    if (row.value !== null) (idOfKey(row.key) === null ? others : own).add(row);
   }
   const warning = census?.warning();
   if (warning !== undefined) note(warning);

@@ -1,0 +1,108 @@
+/**
+ * Deploys a definition to a table that has rows and other writers.
+ *
+ * 1. `survey.ts` runs the new program over the verified rows, and `plan.ts` turns what it finds into a plan.
+ * 2. The program is installed. From then on, its reads migrate old rows (`node/definition/migrations.ts`).
+ * 3. A second survey finds what is still to do, including what writers have stored since the first. `pieces.ts`
+ *    sends those keys to `$migrate`. The new program creates no such work, so one survey finds all of it.
+ *
+ * No step keeps any state, so an interrupted deployment continues when it is run again.
+ */
+import type { DefinitionOutline } from '../../definition/program.ts';
+import type { TableSandbox } from '../../program/local-table.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { OpenedVersion, TableAccess } from '../typed/access.ts';
+import { askWithRows } from '../typed/reads.ts';
+import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
+import { type DeploymentPlan, planOf } from './plan.ts';
+import { type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
+
+export type NewProgram = { readonly sandbox: TableSandbox; readonly runtime: number };
+
+export type DeploymentTarget = Pick<TableAccess, 'latest'> & {
+  /** Resolves when the new program is the table's, and returns a version that has it. */
+  readonly install: () => Promise<OpenedVersion>;
+  /** Rejects if the table has another program by now. */
+  readonly send: SendRepair;
+};
+
+export type DeploymentOptions = Pick<SurveyOptions, 'rowsPerShare'> & {
+  readonly onProgress?: (stage: 'checking' | 'migrating', done: number, total: number) => void;
+};
+
+export type PreparedDeployment = DeploymentPlan & {
+  /** False if only a sample of the rows was checked. */
+  readonly isWhole: boolean;
+  /** Installs the program, and migrates. Returns the last version that it has seen. */
+  readonly run: (target: DeploymentTarget) => Promise<number>;
+};
+
+function outlineIn(version: OpenedVersion, sandbox: TableSandbox): Promise<DefinitionOutline> {
+  return askWithRows(version, sandbox, { key: '$describe', message: null }, new Map());
+}
+
+function unfinished(cause: string): TableError {
+  const message = `the program is installed, but the deployment has not finished: ${cause}`;
+  return new TableError('TABLE_DEPLOY_UNFINISHED', message);
+}
+
+function throwIfFailed(failed: FailedRepair | null): void {
+  if (failed !== null) throw unfinished(`${JSON.stringify(failed.key)}: ${failed.reason}`);
+}
+
+async function migrate(
+  { send }: DeploymentTarget,
+  version: OpenedVersion,
+  program: SurveyedProgram,
+  before: DefinitionOutline,
+  { onProgress, ...options }: DeploymentOptions,
+): Promise<void> {
+  const survey = await surveyRows(version, program, {
+    ...options,
+    onProgress: (done, total) => onProgress?.('checking', done, total),
+    repair: async (keys) => {
+      const report = (done: number): void => onProgress?.('migrating', done, keys.length);
+      throwIfFailed(await sendRepairs(send, keys, report));
+    },
+  });
+  const { dangers, needsRepairs } = planOf(before, program.outline, survey);
+  if (dangers.length > 0) throw unfinished(`rows have changed since the plan: ${dangers[0]}`);
+  if (!needsRepairs) return;
+  const { cause, refusal } = await send({ key: '$migrate', message: 'finish' });
+  if (cause !== null) throw unfinished(refusal || cause);
+}
+
+/** Only reads. @param rowCountMax - Checks a sample of a larger table. */
+export async function prepareDeployment(
+  access: Pick<TableAccess, 'latest'>,
+  { sandbox, runtime }: NewProgram,
+  options: DeploymentOptions = {},
+  rowCountMax = Number.POSITIVE_INFINITY,
+): Promise<PreparedDeployment> {
+  const { onProgress, ...rest } = options;
+  const version = await access.latest({});
+  const before = await version.withProgram((installed) => outlineIn(version, installed));
+  const outline = await outlineIn(version, sandbox);
+  const program = { sandbox, outline, canInspect: runtime >= 3 };
+  const survey = await surveyRows(version, program, {
+    ...rest,
+    rowCountMax,
+    onProgress: (done, total) => onProgress?.('checking', done, total),
+  });
+  const plan = planOf(before, outline, survey);
+  const run: PreparedDeployment['run'] = async (target) => {
+    if (plan.dangers.length > 0) throw new TableError('TABLE_DEPLOY_REFUSED', plan.dangers[0]!);
+    let installed = await target.install();
+    if (installed.version === version.version && !plan.needsRepairs) return installed.version;
+    // An index whose function has changed gives wrong lists, until a repair shows the program that it is wrong.
+    const evidence = [...survey.indexes].flatMap(([index, key]) => {
+      const [name, own] = index.split('.') as [string, string];
+      return key !== null && before.indexes[name]?.includes(own) ? [key] : [];
+    });
+    throwIfFailed(await sendRepairs(target.send, evidence));
+    if (evidence.length > 0) installed = await target.latest({});
+    await migrate(target, installed, program, before, options);
+    return (await target.latest({})).version;
+  };
+  return { ...plan, isWhole: survey.isWhole, run };
+}

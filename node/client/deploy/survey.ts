@@ -1,0 +1,196 @@
+/** Compares the verified rows of a version with what a program needs, by running its `$inspect` on this computer. */
+import { quoted, textAt } from '../../../protocol/table/row.ts';
+import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
+import type { RowFindings } from '../../definition/inspect.ts';
+import { indexStatePrefix, settingsKey, textHash } from '../../definition/keys.ts';
+import type { DefinitionOutline } from '../../definition/program.ts';
+import type { TableSandbox } from '../../program/local-table.ts';
+import type { OpenedVersion } from '../typed/access.ts';
+import { askWithRows } from '../typed/reads.ts';
+import { scanPages } from '../typed/scan.ts';
+import { firstKeys } from './pieces.ts';
+
+export type SurveyedProgram = {
+  readonly sandbox: TableSandbox;
+  readonly outline: DefinitionOutline;
+  /** Runtime 2 has no `$inspect`, so only the names of its collections can be compared. */
+  readonly canInspect: boolean;
+};
+
+export type DangerKind = 'stranded' | 'erased' | 'mismatch' | 'duplicate' | 'collision';
+
+/** `subject` names a collection, a field or an index. `example` is about one of the rows. */
+export type Danger = {
+  readonly kind: DangerKind;
+  readonly subject: string;
+  readonly example: string;
+  rows: number;
+};
+
+export type Survey = {
+  readonly dangers: Map<string, Danger>;
+  /** How many rows each migration changes, by its number. */
+  readonly migrated: number[];
+  /** The indexes that are not right and complete, as COLLECTION.INDEX, each with a key that shows that, if any. */
+  readonly indexes: Map<string, string | null>;
+  /** Whether the table has the index state of a former collection, so that its move is pending. */
+  isMovePending: boolean;
+  /** How many index entries belong to no declared index. */
+  oldEntryCount: number;
+  /** False if the survey has stopped at its limit of rows. */
+  isWhole: boolean;
+};
+
+export type SurveyOptions = {
+  readonly rowCountMax?: number;
+  /** Gets the keys that need `$migrate`, once for each share of the table. */
+  readonly repair?: (keys: readonly string[]) => Promise<void>;
+  readonly onProgress?: (done: number, total: number) => void;
+  /** A larger table is read several times, for one *share* of its rows each, which bounds the memory. */
+  readonly rowsPerShare?: number;
+};
+
+/** What is known about the rows of one share. */
+type ShareRows = {
+  /** The entries that the rows should have. */
+  readonly wanted: Map<string, { readonly key: string; readonly id: string }>;
+  /** The stored entries, with the JSON of their ids. */
+  readonly stored: Map<string, string>;
+  /** The new keys of moving rows, and the keys of all other rows, if the program has any move. */
+  readonly taken: Set<string> | null;
+  readonly repairs: Set<string>;
+};
+
+const rowsPerShareDefault = 2_000_000;
+/** A schema with a record can give each row another path. */
+const dangerCountMax = 50;
+const keyPattern = /^([A-Za-z][A-Za-z\d]*)(\.[A-Za-z\d]+)?:/;
+
+/** Ignores the characters of escapes, so that a row's key and the id in its entries have the same share. */
+const shareOf = (id: string, count: number): number =>
+  count === 1 ? 0 : (textHash(id.replace(/[%25F/]/g, '')) >>> 8) % count;
+
+const nameOf = (key: string): string => key.slice(0, key.indexOf(':'));
+
+function addDanger({ dangers }: Survey, kind: DangerKind, subject: string, example: string): void {
+  const name = `${kind} ${subject}`;
+  if (dangers.has(name)) dangers.get(name)!.rows++;
+  else if (dangers.size < dangerCountMax) dangers.set(name, { kind, subject, example, rows: 1 });
+}
+
+function addFindings(survey: Survey, share: ShareRows, key: string, found: RowFindings): void {
+  const { migrations = [], to = key, entries = [], id, unknownField, incomplete = [] } = found;
+  const name = key === settingsKey ? 'settings' : nameOf(to);
+  if (found.isStranded) addDanger(survey, 'stranded', name, key);
+  if (unknownField !== undefined) {
+    const path = unknownField.map((part) => (typeof part === 'number' ? '*' : part));
+    addDanger(survey, 'erased', [name, ...path].join('.'), key);
+  }
+  if (found.mismatch !== undefined) addDanger(survey, 'mismatch', name, found.mismatch);
+  if (share.taken?.has(to)) addDanger(survey, 'collision', name, to);
+  share.taken?.add(to);
+  for (const index of incomplete) {
+    const subject = `${key.slice(indexStatePrefix.length)}.${index}`;
+    if (!survey.indexes.has(subject)) survey.indexes.set(subject, null);
+  }
+  for (const number of migrations) survey.migrated[number] = (survey.migrated[number] ?? 0) + 1;
+  if (migrations.length > 0) share.repairs.add(key);
+  for (const entry of entries) {
+    const other = share.wanted.get(entry);
+    if (other !== undefined && other.id !== id)
+      addDanger(survey, 'duplicate', nameOf(entry), `${other.key} and ${key}`);
+    share.wanted.set(entry, { key, id: id! });
+  }
+}
+
+function compareEntries(survey: Survey, share: ShareRows, { indexes }: DefinitionOutline): void {
+  const { wanted, stored, repairs } = share;
+  const addWrong = (entry: string, key: string): void => {
+    repairs.add(key);
+    const [name, index] = nameOf(entry).split('.') as [string, string];
+    const isDeclared = Object.hasOwn(indexes, name) && indexes[name]!.includes(index);
+    if (!isDeclared) survey.oldEntryCount++;
+    else if (!survey.indexes.get(nameOf(entry))) survey.indexes.set(nameOf(entry), key);
+  };
+  for (const [entry, { key, id }] of wanted)
+    if (stored.get(entry) !== quoted(id)) addWrong(entry, key);
+  for (const entry of stored.keys()) if (!wanted.has(entry)) addWrong(entry, entry);
+}
+
+async function inspect(
+  version: OpenedVersion,
+  { sandbox }: SurveyedProgram,
+  rows: ReadonlyMap<string, string>,
+  add: (key: string, found: RowFindings) => void,
+): Promise<void> {
+  const keys = [...rows.keys()];
+  for (let at = 0; at < keys.length; ) {
+    const line = { key: '$inspect', message: firstKeys(keys, at) };
+    for (const found of await askWithRows<RowFindings[]>(version, sandbox, line, rows))
+      add(keys[at++]!, found);
+  }
+}
+
+export async function surveyRows(
+  version: OpenedVersion,
+  program: SurveyedProgram,
+  options: SurveyOptions = {},
+): Promise<Survey> {
+  const { rowCountMax = Number.POSITIVE_INFINITY, rowsPerShare = rowsPerShareDefault } = options;
+  const { outline, canInspect, sandbox } = program;
+  const sources = new Set(outline.migrations?.flatMap(({ from }) => from ?? []));
+  const isCollection = (name: string): boolean => Object.hasOwn(outline.indexes, name);
+  const isWhole = version.rowCount <= rowCountMax;
+  const shareCount = isWhole ? Math.max(1, Math.ceil(version.rowCount / rowsPerShare)) : 1;
+  const survey: Survey = {
+    dangers: new Map(),
+    migrated: [],
+    indexes: new Map(),
+    isMovePending: false,
+    oldEntryCount: 0,
+    isWhole,
+  };
+  let done = 0;
+
+  /** Returns whether the program must inspect the row. */
+  const sortRow = (share: ShareRows, number: number, key: string, value: string): boolean => {
+    if (key.startsWith(indexStatePrefix)) {
+      survey.isMovePending ||= sources.has(key.slice(indexStatePrefix.length));
+      return number === 0 && isCollection(key.slice(indexStatePrefix.length));
+    }
+    const [start, name, index] = keyPattern.exec(key) ?? [];
+    if (start === undefined) return number === 0 && key === settingsKey;
+    const id = index === undefined ? key.slice(start.length) : `${JSON.parse(value)}`;
+    if (shareOf(id, shareCount) !== number) return false;
+    if (index !== undefined && (isCollection(name!) || sources.has(name!)))
+      share.stored.set(key, value);
+    if (index === undefined && !canInspect && !isCollection(name!))
+      addDanger(survey, 'stranded', name!, key);
+    return index === undefined;
+  };
+
+  for (let number = 0; number < shareCount; number++) {
+    const share: ShareRows = {
+      wanted: new Map(),
+      stored: new Map(),
+      taken: sources.size > 0 ? new Set() : null,
+      repairs: new Set(),
+    };
+    for await (const lines of scanPages(version)) {
+      sandbox.signal.throwIfAborted();
+      const rows = new Map<string, string>();
+      for (const line of lines) {
+        const key = textAt(line);
+        const value = valueOfLine(line, quoted(key));
+        if (sortRow(share, number, key, value)) rows.set(key, value);
+      }
+      if (canInspect) await inspect(version, program, rows, addFindings.bind(null, survey, share));
+      done += lines.length;
+      options.onProgress?.(Math.floor(done / shareCount), version.rowCount);
+      if (!isWhole && done >= rowCountMax) break;
+    }
+    if (isWhole && canInspect) compareEntries(survey, share, outline);
+    await options.repair?.([...share.repairs]);
+  }
+  return survey;
+}

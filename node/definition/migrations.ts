@@ -1,0 +1,201 @@
+/**
+ * The migrations of a definition, which turn the rows of an earlier definition into its own.
+ *
+ * A migration recognizes an old row by its value or its collection, and every read applies it. No row that it
+ * would recognize can be written, so it changes each row once, and needs no record of its progress.
+ * `repair.ts` stores what reads already show.
+ */
+import { checkFields, demand, isRecord } from './checks.ts';
+import { type StoredValues, sorted } from './stored.ts';
+import type { CollectionMove, DataDeclaration, Migration, OldRow, RowChange } from './types.ts';
+
+type Refusing = (text: string) => never;
+
+/** `number` is the position in the definition's list. */
+type RowStep = {
+  readonly number: number;
+  readonly when: (row: OldRow, id: never) => unknown;
+  readonly run: (row: OldRow, id: never) => unknown;
+};
+
+export type MigratedValues = StoredValues & {
+  /** Returns its argument if no migration applies. `applied` gets the number of each one that does. */
+  readonly upgrade: (stored: unknown, key: string, refuse: Refusing, applied?: number[]) => unknown;
+};
+
+const isMove = (migration: Migration): migration is CollectionMove => 'from' in migration;
+
+export const movesOf = ({ migrations = [] }: DataDeclaration): readonly CollectionMove[] =>
+  migrations.filter(isMove);
+
+/** The move that takes a row of a former collection. It is the first one that applies. */
+export function moveOfRow(
+  moves: readonly CollectionMove[],
+  from: string,
+  row: unknown,
+): CollectionMove | undefined {
+  return moves.find((move) => move.from === from && (!move.when || move.when(sorted(row))));
+}
+
+function checkMove({ rows, counters = {} }: DataDeclaration, move: CollectionMove): void {
+  checkFields('a migration with "from"', move, ['from', 'into', 'when']);
+  const { from, into, when } = move;
+  demand(/^[A-Za-z][A-Za-z\d]*$/.test(from), '"from" must be the name of a former collection');
+  const isInUse = Object.hasOwn(rows, from) || Object.hasOwn(counters, from);
+  demand(!isInUse, `a migration empties ${from}, so the definition can no longer declare it`);
+  const isTarget = into === null || Object.hasOwn(rows, into);
+  demand(isTarget, `the rows of ${from} need "into": the name of a collection, or null`);
+  demand(when === undefined || typeof when === 'function', '"when" is a function of a row');
+}
+
+function checkChange({ rows, settings }: DataDeclaration, change: RowChange): void {
+  const { over, ...how } = change as RowChange & Record<string, unknown>;
+  const isKnown = over === 'settings' ? settings !== undefined : Object.hasOwn(rows, over);
+  demand(isKnown, `a migration needs "over" with a current collection, but has "${over}"`);
+  const areAll = (values: unknown, type: string): boolean =>
+    Object.values(Object(values)).every((value) => typeof value === type);
+  const forms: Record<string, boolean> = {
+    rename: isRecord(how.rename) && areAll(how.rename, 'string'),
+    remove: Array.isArray(how.remove) && areAll(how.remove, 'string'),
+    fill: isRecord(how.fill) && areAll(how.fill, 'function'),
+    'run,when': areAll(how, 'function'),
+  };
+  demand(
+    forms[Object.keys(how).sort().join()] === true,
+    `a migration over ${over} takes one of rename: { OLD: 'NEW' }, remove: ['FIELD'] and fill: { FIELD: (row) => value }, or the functions when and run`,
+  );
+}
+
+export function checkMigrations(data: DataDeclaration): void {
+  const { migrations = [] } = data;
+  demand(
+    Array.isArray(migrations) && migrations.every((one) => isRecord(one)),
+    'migrations must be a list',
+  );
+  for (const migration of data.migrations ?? [])
+    if (isMove(migration)) checkMove(data, migration);
+    else checkChange(data, migration);
+}
+
+/** What a migration does, for plans and messages. */
+export function migrationText(migration: Migration): string {
+  if (isMove(migration)) {
+    const { from, into } = migration;
+    return into === null ? `delete the rows of ${from}` : `move the rows of ${from} into ${into}`;
+  }
+  const fields = (names: readonly string[]): string =>
+    names.map((name) => `${migration.over}.${name}`).join(', ');
+  if ('remove' in migration) return `remove ${fields(migration.remove)}`;
+  if ('fill' in migration) return `fill in ${fields(Object.keys(migration.fill))}`;
+  if ('run' in migration) return `change the old rows of ${migration.over}`;
+  const pairs = Object.entries(migration.rename).map(
+    ([old, name]) => `${fields([old])} to ${name}`,
+  );
+  return `rename ${pairs.join(', ')}`;
+}
+
+function renamed(row: OldRow, names: Readonly<Record<string, string>>): unknown {
+  for (const [old, name] of Object.entries(names)) {
+    if (!Object.hasOwn(row, old)) continue;
+    demand(!Object.hasOwn(row, name), `the row has both ${old} and ${name}`);
+    row[name] = row[old];
+    delete row[old];
+  }
+  return row;
+}
+
+/** `run` gets a copy of the row, which it may change. */
+function stepOf(change: RowChange): Omit<RowStep, 'number'> {
+  if ('run' in change) return change;
+  const hasAny = (names: readonly string[]) => (row: unknown) =>
+    isRecord(row) && names.some((name) => Object.hasOwn(row, name));
+  if ('rename' in change)
+    return { when: hasAny(Object.keys(change.rename)), run: (row) => renamed(row, change.rename) };
+  if ('remove' in change) {
+    const isKept = ([name]: [string, unknown]): boolean => !change.remove.includes(name);
+    const run = (row: OldRow): unknown => Object.fromEntries(Object.entries(row).filter(isKept));
+    return { when: hasAny(change.remove), run };
+  }
+  const missing = (row: OldRow): string[] =>
+    Object.keys(change.fill).filter((name) => !Object.hasOwn(row, name) || row[name] === undefined);
+  return {
+    when: (row) => isRecord(row) && missing(row).length > 0,
+    run: (row, id) => ({
+      ...row,
+      ...Object.fromEntries(missing(row).map((name) => [name, change.fill[name]!(row, id)])),
+    }),
+  };
+}
+
+/** The argument of `upgrade` for a caller that catches the failure. */
+export function throwing(text: string): never {
+  throw new Error(text);
+}
+
+/**
+ * Lets the reads of a collection or of the settings apply their migrations.
+ * @param idAt - Returns the id of the row with a key.
+ */
+export function withMigrations(
+  values: StoredValues,
+  { migrations = [] }: Pick<DataDeclaration, 'migrations'>,
+  over: string,
+  idAt: (key: string) => unknown,
+): MigratedValues {
+  const steps = migrations.flatMap((one, number): RowStep[] =>
+    isMove(one) || one.over !== over ? [] : [{ ...stepOf(one), number }],
+  );
+  if (steps.length === 0) return { ...values, upgrade: (stored) => stored };
+  const nameOf = ({ number }: RowStep): string => `"${migrationText(migrations[number]!)}"`;
+  const calling = (step: RowStep, name: 'when' | 'run', row: unknown, key: string) => {
+    try {
+      return { result: step[name](row, idAt(key) as never) };
+    } catch (thrown) {
+      return {
+        failure: `the migration ${nameOf(step)} fails on ${key}: ${Object(thrown).message}`,
+      };
+    }
+  };
+  const resultOf = (refuse: Refusing, ...call: Parameters<typeof calling>): unknown => {
+    const { result, failure } = calling(...call);
+    return failure === undefined ? result : refuse(failure);
+  };
+  const checkCurrent = (row: unknown, key: string, refuse: Refusing): void => {
+    for (const step of steps)
+      if (resultOf(refuse, step, 'when', row, key))
+        refuse(`the migration ${nameOf(step)} would take the new value of ${key} for an old one`);
+  };
+  const upgrade: MigratedValues['upgrade'] = (stored, key, refuse, applied) => {
+    if (stored === null) return null;
+    let row: unknown = stored;
+    for (const step of steps) {
+      if (!resultOf(refuse, step, 'when', row, key)) continue;
+      row =
+        sorted(resultOf(refuse, step, 'run', sorted(row), key)) ??
+        refuse(`the migration ${nameOf(step)} returns no row for ${key}`);
+      applied?.push(step.number);
+    }
+    if (row !== stored) checkCurrent(row, key, refuse);
+    return row;
+  };
+  /** A row that cannot be migrated can still be replaced. */
+  const upgradeOrKeep = (stored: unknown, key: string): unknown => {
+    try {
+      return upgrade(stored, key, throwing);
+    } catch {
+      return stored;
+    }
+  };
+  return {
+    ...values,
+    // The runtime's shortcuts would pass over the migrations.
+    patterns: { typed: null, exact: null },
+    upgrade,
+    read: (stored, key, refuse) => values.read(upgrade(stored, key, refuse), key, refuse),
+    write: (given, key, storedOf, refuse) => {
+      const row = values.write(given, key, () => upgradeOrKeep(storedOf(), key), refuse);
+      if (row != null) checkCurrent(sorted(row), key, refuse);
+      return row;
+    },
+  };
+}

@@ -1,0 +1,131 @@
+/**
+ * The built-in transaction `$migrate`, which stores migrated rows, and corrects index entries.
+ *
+ * It takes any keys, and changes no row as operations see it, so every writer may send it, and any number of
+ * times. An index that it finds wrong becomes incomplete. A program cannot know that it has been given all keys,
+ * so an owner says when the repairs are finished.
+ */
+import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
+import { indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
+import { moveOfRow, movesOf } from './migrations.ts';
+import { collectionOfKey, keyIn } from './moves.ts';
+import { settingsValues } from './rows.ts';
+import type { RunningCall } from './runtime.ts';
+import { sorted } from './stored.ts';
+import type { DataDeclaration } from './types.ts';
+import { type CollectionUpkeep, deleteFormer, takenText, upkeepOf } from './upkeep.ts';
+
+type RepairedCollection = CollectionUpkeep & {
+  readonly call: RunningCall;
+  readonly name: string;
+  readonly rules: CollectionRules;
+};
+
+function markIncomplete({ call: { rows }, name }: RepairedCollection, index: string): void {
+  const state = rows.get(indexStatePrefix + name) as IndexState;
+  if (state[index]?.built)
+    rows.set(indexStatePrefix + name, { ...state, [index]: { ...state[index], built: 0 } });
+}
+
+/** Whether the value of an entry is the id of a row that should have that entry. */
+function isOwnEntry({ call, rules }: RepairedCollection, entry: string, id: unknown): boolean {
+  if (typeof id !== 'string' || id === '') return false;
+  const key = rules.ids.keyOf(id);
+  return isStorable(key) && rules.storedEntries(id, call.rows.get(key)).includes(entry);
+}
+
+function repairRow(collection: RepairedCollection, id: string): void {
+  const { call, rules } = collection;
+  const { rows } = call;
+  const key = rules.ids.keyOf(id);
+  const stored = rows.get(key);
+  if (stored === null) return;
+  const upgraded = rules.upgrade(key, stored);
+  const row = rules.read(key, upgraded);
+  // An index function may change its argument.
+  const before = rules.storedEntries(id, sorted(upgraded));
+  const after = rules.entriesFor(id, sorted(row));
+  // Entries follow from the stored row, so it gets its defaults if an index needs one.
+  if (after.some((entry, at) => entry !== before[at])) rows.set(key, row);
+  else if (upgraded !== stored) rows.set(key, upgraded);
+  for (const [at, entry] of after.entries()) {
+    const old = before[at] ?? null;
+    const isOldLeft = old !== null && old !== entry && rows.get(old) === id;
+    const holder = entry === null ? id : rows.get(entry);
+    if (isOldLeft) rows.set(old, null);
+    if (holder !== id) {
+      if (isOwnEntry(collection, entry!, holder))
+        call.refuse('row-exists', takenText(entry!, id, holder));
+      rows.set(entry!, id);
+    }
+    if (isOldLeft || holder !== id) markIncomplete(collection, rules.indexNames[at]!);
+  }
+}
+
+function repairEntry(collection: RepairedCollection, index: string, key: string): void {
+  const { rows } = collection.call;
+  if (isOwnEntry(collection, key, rows.get(key))) return;
+  rows.set(key, null);
+  markIncomplete(collection, index);
+}
+
+function moveRow(collection: RepairedCollection, formerKey: string): void {
+  const { call, name, rules } = collection;
+  const key = keyIn(name, formerKey);
+  const id = isStorable(key) ? rules.ids.textOfKey(key) : null;
+  if (id === null) call.refuse('invalid-row', `${formerKey} has no valid id of ${name}`);
+  collection.moveIn(id!);
+  if (call.rows.get(formerKey) !== null) call.refuse('row-exists', key);
+  repairRow(collection, id!);
+}
+
+function repairSettings(call: RunningCall, data: DataDeclaration): void {
+  const invalid = (text: string): never => call.refuse('invalid-row', text);
+  const stored = call.rows.get(settingsKey);
+  const upgraded = settingsValues(data, call.runtime).upgrade(stored, 'settings', invalid);
+  if (upgraded !== stored) call.rows.set(settingsKey, upgraded);
+}
+
+export function repairRows(call: RunningCall, data: DataDeclaration, keys: string[]): null {
+  const moves = movesOf(data);
+  const opened = new Map<string, RepairedCollection>();
+  const open = (name: string): RepairedCollection => {
+    if (!opened.has(name)) {
+      const rules = collectionRules(data, name, call.refuse, call.runtime);
+      const upkeep = upkeepOf(call, name, rules);
+      upkeep.updateState();
+      opened.set(name, { ...upkeep, call, name, rules });
+    }
+    return opened.get(name)!;
+  };
+  for (const key of keys) {
+    const stored = key !== '' && isStorable(key) ? call.rows.get(key) : null;
+    if (stored === null) continue;
+    const [name = '', index] = collectionOfKey(key).split('.');
+    if (key === settingsKey) repairSettings(call, data);
+    else if (Object.hasOwn(data.rows, name)) {
+      const collection = open(name);
+      const id = collection.rules.ids.textOfKey(key);
+      if (index !== undefined) repairEntry(collection, index, key);
+      else if (id !== null) repairRow(collection, id);
+    } else if (moves.some(({ from }) => from === name)) {
+      const into = index === undefined ? moveOfRow(moves, name, stored)?.into : null;
+      if (into === null) deleteFormer(call, name, key);
+      else if (into !== undefined) moveRow(open(into), key);
+    }
+  }
+  return null;
+}
+
+/** Marks all indexes as complete, and all moves as done. */
+export function finishRepairs(call: RunningCall, data: DataDeclaration): null {
+  const { rows } = call;
+  for (const name of Object.keys(data.rows)) {
+    const state = rows.get(indexStatePrefix + name) as IndexState | null;
+    const { nextState } = collectionRules(data, name, call.refuse, call.runtime);
+    if (state !== null)
+      rows.set(indexStatePrefix + name, nextState(state, { from: 0, to: sliceCount }));
+  }
+  for (const { from } of movesOf(data)) rows.set(indexStatePrefix + from, null);
+  return null;
+}

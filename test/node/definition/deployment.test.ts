@@ -1,0 +1,344 @@
+// Goal: a deployment loses nothing, changes each row once, and leaves the indexes right, whatever happens meanwhile.
+// Method: tables in memory. Seeded writers and interruptions come between the pieces, and a model predicts the rows.
+import * as v from 'valibot';
+import { describe, expect, test } from 'vitest';
+import { collection, defineData } from '../../../node/definition/define.ts';
+import { chance } from '../../simulation/random.ts';
+import { deploymentScene, withPlainOperations } from '../../support/definition/deployment.ts';
+import type { Untyped } from '../../support/definition/untyped.ts';
+import { rounds } from '../../support/effort.ts';
+
+const define = (data: Untyped) => withPlainOperations(defineData(data));
+const Old = v.object({ euros: v.number(), town: v.string(), note: v.optional(v.string()) });
+const byTown = { group: (row: Untyped) => row.town };
+const first = define({ rows: { accounts: collection(Old, { byTown }) } });
+
+const New = v.object({ cents: v.number(), city: v.string(), level: v.number() });
+const newIndexes = {
+  byTown: { group: (row: Untyped) => row.city.toUpperCase() },
+  byCents: { sort: (row: Untyped) => row.cents },
+};
+const changesOver = (over: string) => [
+  { over, rename: { town: 'city' } },
+  { over, remove: ['note'] },
+  {
+    over,
+    when: (row: Untyped) => 'euros' in row,
+    run: ({ euros, ...row }: Untyped) => ({ ...row, cents: 100 * euros }),
+  },
+  { over, fill: { level: (_: unknown, id: string) => id.length } },
+];
+const reshaped = (name: string, migrations: unknown[]) =>
+  define({ rows: { [name]: collection(New, newIndexes) }, migrations });
+const moved = reshaped('customers', [
+  ...changesOver('customers'),
+  { from: 'accounts', into: 'customers' },
+]);
+
+async function filled(count = 3, definition = first) {
+  const scene = await deploymentScene<Untyped>(definition);
+  const rows = Array.from({ length: count }, (_, at) => ({
+    id: `a/${at}%`,
+    value: { euros: at, town: `town${at % 2}` },
+  }));
+  await scene.table.load(rows, { into: 'accounts' });
+  return { ...scene, loaded: rows };
+}
+
+test('rows and indexes end as if the new definition had written them', async () => {
+  let interruptions = 0;
+  for (let seed = 0; seed < Math.max(4, rounds(60)); seed++) {
+    const random = chance(seed, 'writers');
+    const name = seed % 2 === 0 ? 'customers' : 'accounts';
+    const next = name === 'customers' ? moved : reshaped(name, changesOver(name));
+    const scene = await filled(130 + random.below(130));
+    const table = scene.clientOf<Untyped>(next);
+    const model = new Map<string, Untyped>();
+    const addOld = (id: string, { euros, town }: Untyped) =>
+      model.set(id, { cents: 100 * euros, city: town, level: id.length });
+    for (const { id, value } of scene.loaded) addOld(id, value);
+
+    let hasInstalled = false;
+    const beforeInstall = async () => {
+      if (hasInstalled) return;
+      hasInstalled = true;
+      const value = { euros: 7, town: 'late', note: 'x' };
+      await scene.table.write(['accounts', 'set', 'late', value]);
+      addOld('late', value);
+    };
+    const beforeSend = async () => {
+      for (let count = 0; count < 6; count++) {
+        const id = `a/${random.below(280)}%`;
+        const row = model.get(id) ?? null;
+        expect((await table.$rows[name].get(id)).value, `seed ${seed}`).toEqual(row);
+        const fresh = { cents: random.below(9), city: `city${random.below(3)}`, level: 0 };
+        if (row === null) await table.write([name, 'insert', id, fresh]);
+        else if (count === 0) await table.write([name, 'delete', id]);
+        else if (count === 1) await table.write([name, 'set', id, fresh]);
+        else await table.patch([name, id, { cents: row.cents + 1 }]);
+        if (row !== null && count === 0) model.delete(id);
+        else model.set(id, row === null || count === 1 ? fresh : { ...row, cents: row.cents + 1 });
+      }
+      if (random.below(5) === 0) throw new Error('interrupted');
+    };
+    const rowsPerShare = seed % 4 < 2 ? 1_000 : 150;
+    for (let attempts = 0; ; attempts++) {
+      const ended = await scene
+        .deploy(next, { beforeInstall, rowsPerShare, ...(attempts < 3 && { beforeSend }) })
+        .catch((error) => void expect(error.message).toBe('interrupted'));
+      if (ended) break;
+      interruptions++;
+    }
+
+    const direct = await deploymentScene<Untyped>(reshaped(name, []));
+    const rows = [...model].map(([id, value]) => ({ id, value }));
+    await direct.table.load(rows, { into: name });
+    expect(scene.rows(), `seed ${seed}`).toEqual(direct.rows());
+    expect(await scene.plan(reshaped(name, []))).toMatchObject({ steps: [], dangers: [] });
+  }
+  expect(interruptions).toBeGreaterThan(0);
+});
+
+test('the plan names each step with its rows', async () => {
+  const scene = await filled();
+  expect((await scene.plan(moved)).steps).toEqual([
+    'add the collection customers',
+    'remove the collection accounts',
+    'add the index customers.byTown',
+    'add the index customers.byCents',
+    'remove the index accounts.byTown',
+    'rename customers.town to city: 3 rows',
+    'change the old rows of customers: 3 rows',
+    'fill in customers.level: 3 rows',
+    'move the rows of accounts into customers: 3 rows',
+    'build the index customers.byCents; its lists are refused meanwhile',
+    'build the index customers.byTown; its lists are refused meanwhile',
+    'delete 3 rows of former indexes',
+  ]);
+});
+
+describe('a dangerous change is refused, and the table stays as it was', () => {
+  const accounts = (schema: Untyped, indexes = {}, more = {}) => ({
+    rows: { accounts: collection(schema, indexes) },
+    ...more,
+  });
+  const over = (how: object) => ({ migrations: [{ over: 'accounts', ...how }] });
+  const cases: [string, object, string][] = [
+    ['a renamed collection', { rows: { people: collection(Old) } }, "into: 'people' }"],
+    ['a removed field', accounts(v.omit(Old, ['town'])), "remove: ['town']"],
+    ['a required field', accounts(v.object({ ...Old.entries, age: v.number() })), 'rejects 3 rows'],
+    [
+      'a tighter bound',
+      accounts(v.object({ ...Old.entries, euros: v.pipe(v.number(), v.minValue(1)) })),
+      'rejects 1 row of accounts',
+    ],
+    ['repeated unique values', accounts(Old, { one: { ...byTown, unique: true } }), 'repeated'],
+    [
+      'an index that throws',
+      accounts(Old, { bad: { sort: (row: Untyped) => row.a.b } }),
+      'accounts.bad',
+    ],
+    [
+      'another form of ids',
+      { rows: { accounts: collection(Old, {}, { idParts: ['string', 'string'] }) } },
+      'its id has another form',
+    ],
+    [
+      'a migration that would apply twice',
+      accounts(Old, {}, over({ when: () => true, run: (row: Untyped) => ({ ...row, euros: 2 }) })),
+      'for an old one',
+    ],
+    [
+      'a migration that throws',
+      accounts(Old, {}, over({ when: () => true, run: (row: Untyped) => row.a.b })),
+      'fails on accounts:',
+    ],
+    ['a rename onto a field', accounts(Old, {}, over({ rename: { town: 'euros' } })), 'has both'],
+    [
+      'a move that leaves rows behind',
+      {
+        rows: { rich: collection(Old) },
+        migrations: [{ from: 'accounts', into: 'rich', when: (row: Untyped) => row.euros > 0 }],
+      },
+      'no operation could reach 1 row of accounts',
+    ],
+    [
+      'a counter in place of rows',
+      { rows: { a: collection(Old) }, counters: { accounts: {} } },
+      'whole',
+    ],
+  ];
+  test.each(cases)('%s', async (_, data, text) => {
+    const scene = await filled();
+    const before = scene.rows();
+    await expect(scene.deploy(define(data))).rejects.toMatchObject({
+      code: 'TABLE_DEPLOY_REFUSED',
+      message: expect.stringContaining(text),
+    });
+    expect(scene.rows()).toEqual(before);
+    expect((await scene.table.read(['accounts', 'get', 'a/1%'])).value.euros).toBe(1);
+  });
+
+  test('a merge of two rows with one id', async () => {
+    const both = define({ rows: { accounts: collection(Old), guests: collection(Old) } });
+    const merged = define(
+      accounts(Old, {}, { migrations: [{ from: 'guests', into: 'accounts' }] }),
+    );
+    const scene = await filled(3, both);
+    await scene.table.write(['guests', 'set', 'a/1%', { euros: 5, town: 'x' }]);
+    await expect(scene.deploy(merged)).rejects.toThrow('the id is taken');
+    await scene.table.write(['accounts', 'delete', 'a/1%']);
+    await scene.deploy(merged);
+    expect(scene.rows()['accounts:a%2F1%25']).toEqual({ euros: 5, town: 'x' });
+  });
+
+  test('a nested field', async () => {
+    const withItem = (item: Untyped) =>
+      define(accounts(v.object({ items: v.array(v.object(item)) })));
+    const scene = await deploymentScene<Untyped>(withItem({ a: v.number(), b: v.number() }));
+    await scene.table.write(['accounts', 'set', 'x', { items: [{ a: 1, b: 2 }] }]);
+    await expect(scene.deploy(withItem({ a: v.number() }))).rejects.toThrow('accounts.items.*.b');
+  });
+});
+
+test('a row that is written just before the installation, and does not suit it, is reported', async () => {
+  const scene = await filled();
+  const withoutNote = { rows: { accounts: collection(v.omit(Old, ['note']), { byTown }) } };
+  const beforeInstall = () => scene.table.patch(['accounts', 'a/0%', { note: 'late' }]);
+  await expect(scene.deploy(define(withoutNote), { beforeInstall })).rejects.toMatchObject({
+    code: 'TABLE_DEPLOY_UNFINISHED',
+  });
+  expect(scene.rows()['accounts:a%2F0%25']).toMatchObject({ note: 'late' });
+});
+
+test('rows that the installed program cannot reach either get only a warning', async () => {
+  const scene = await filled();
+  const other = define({ rows: { people: collection(Old) } });
+  await scene.install(other);
+  const { dangers, warnings } = await scene.deploy(other);
+  expect([dangers.length, warnings.length]).toEqual([0, 1]);
+});
+
+test('a collection can be split or deleted, and the settings are migrated', async () => {
+  const settings = v.object({ rate: v.optional(v.number()) });
+  const old = define({ rows: { accounts: collection(Old, { byTown }) }, settings });
+  const scene = await filled(3, old);
+  await scene.table.write(['settings', 'set', { rate: 2 }]);
+  const data = {
+    rows: { rich: collection(Old) },
+    settings: v.object({ percent: v.number() }),
+    migrations: [
+      { from: 'accounts', into: 'rich', when: (row: Untyped) => row.euros === 2 },
+      { from: 'accounts', into: null },
+    ],
+  };
+  await expect(scene.deploy(define(data))).rejects.toThrow('rejects 1 row of settings');
+  const renaming = { over: 'settings', rename: { rate: 'percent' } };
+  await scene.deploy(define({ ...data, migrations: [...data.migrations, renaming] }));
+  expect(scene.rows()).toEqual({
+    'rich:a%2F2%25': { euros: 2, town: 'town0' },
+    '_indexes:rich': {},
+    _settings: { percent: 2 },
+  });
+});
+
+test('an index whose function has changed is refused from the first repair until the last', async () => {
+  const scene = await filled(300);
+  const changed = define({
+    rows: { accounts: collection(Old, { byTown: { group: () => 'all' } }) },
+  });
+  const table = scene.clientOf<Untyped>(changed);
+  const list = () => table.$rows.accounts.list('byTown', { group: 'all' });
+  const seen: unknown[] = [];
+  const beforeSend = async () => seen.push(await list().catch((error: Untyped) => error.refusal));
+  const { steps } = await scene.deploy(changed, { beforeSend });
+  expect(steps).toEqual(['rebuild the index accounts.byTown; its lists are refused meanwhile']);
+  expect(new Set(seen.slice(1))).toEqual(new Set(['index-incomplete']));
+  expect((await list()).rows).toHaveLength(300);
+});
+
+test('an index that keeps its entries stays readable while its field is renamed', async () => {
+  const scene = await filled();
+  const renamed = define({
+    rows: {
+      accounts: collection(v.object({ euros: v.number(), city: v.string() }), {
+        byTown: { group: (row) => row.city },
+      }),
+    },
+    migrations: [{ over: 'accounts', rename: { town: 'city' } }],
+  });
+  expect((await scene.plan(renamed)).steps).toEqual(['rename accounts.town to city: 3 rows']);
+  const table = await scene.install<Untyped>(renamed);
+  await table.patchAll(null);
+  const { rows } = (await table.read(['accounts', 'list', 'byTown', { group: 'town1' }])).value;
+  expect(rows).toEqual([{ id: 'a/1%', value: { euros: 1, city: 'town1' } }]);
+  await table.patchAll({ euros: 0 });
+  expect(scene.rows()['accounts:a%2F1%25']).toEqual({ euros: 0, city: 'town1' });
+});
+
+test('no operation can write a row that a migration would change again', async () => {
+  const scene = await filled();
+  const loose = collection(v.looseObject({}));
+  const table = await scene.install<Untyped>(
+    define({ rows: { accounts: loose }, migrations: changesOver('accounts') }),
+  );
+  await table.patch(['accounts', 'a/1%', { pounds: 1 }]);
+  await expect(table.patch(['accounts', 'a/1%', { euros: 1 }])).rejects.toThrow('for an old one');
+});
+
+test('while a move is pending, nothing that needs all rows can run', async () => {
+  const scene = await filled();
+  const table = await scene.install<Untyped>(moved);
+  const row = { cents: 1, city: 'x', level: 1 };
+  const needingAll = [
+    () => table.$rows.customers.list('byCents'),
+    () => table.read(['customers', 'list', 'byCents']),
+    () => table.$rows.customers.all().next(),
+    () => table.patchAll({ cents: 0 }),
+    () => table.load([{ id: 'new', value: row }], { into: 'customers' }),
+  ];
+  for (const call of needingAll) await expect(call()).rejects.toThrow('has not finished');
+  await expect(table.write(['customers', 'insert', 'a/1%', row])).rejects.toThrow('row-exists');
+  await scene.deploy(moved);
+  for (const call of needingAll) await call();
+});
+
+test('any writer can send repairs, which harm nothing, but only an owner can finish', async () => {
+  const scene = await filled();
+  await scene.table.write(['accounts', 'set', 'b', { euros: 1, town: 'x' }], {
+    id: 'one',
+    createdMs: Date.UTC(2027, 0, 1),
+  });
+  const before = scene.rows();
+  const send = (message: unknown) => scene.stranger.send({ key: '$migrate', message }, {});
+  const odd = ['', ':', 'accounts.', 'constructor:a', 'accounts.gone:x/y', 'x'.repeat(300)];
+  expect((await send([...Object.keys(before), ...odd])).cause).toBeNull();
+  expect((await send('finish')).refusal).toMatch(/^not-allowed/);
+  expect((await send([1])).refusal).toMatch(/^invalid-input/);
+  expect(scene.rows()).toEqual(before);
+});
+
+test('a writer can expose an index that an owner has declared complete too early', async () => {
+  const scene = await filled();
+  const indexed = define({ rows: { accounts: collection(Old, { byTown, all: {} }) } });
+  const table = await scene.install<Untyped>(indexed);
+  await scene.access.send({ key: '$migrate', message: 'finish' }, {});
+  expect((await scene.plan(indexed)).steps).toEqual([expect.stringContaining('accounts.all')]);
+  await scene.stranger.send({ key: '$migrate', message: ['accounts:a%2F1%25'] }, {});
+  await expect(table.$rows.accounts.list('all')).rejects.toThrow('index-incomplete');
+});
+
+test.each([
+  [{ from: 'accounts', into: null }, 'can no longer declare it'],
+  [{ from: 'old' }, 'need "into"'],
+  [{ from: 'old', into: 'other' }, 'need "into"'],
+  [{ over: 'old', remove: [] }, 'current collection'],
+  [{ over: 'accounts', run: () => 1 }, 'takes one of'],
+  [{ over: 'accounts', remove: 'note' }, 'takes one of'],
+  [{ over: 'accounts', fill: { level: 1 } }, 'takes one of'],
+  [{ over: 'accounts', remove: [], rename: {} }, 'takes one of'],
+])('the migration %j is a mistake', (migration, text) => {
+  expect(() => define({ rows: { accounts: collection(Old) }, migrations: [migration] })).toThrow(
+    text,
+  );
+});

@@ -1,0 +1,90 @@
+/** A table in memory to which definitions are deployed, with control over what happens between the pieces. */
+import { emptyState, memoryAccess } from '../../../node/authoring/memory-table/memory-access.ts';
+import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
+import { prepareDeployment } from '../../../node/client/deploy/deploy.ts';
+import { typedClient } from '../../../node/client/typed/client.ts';
+import type { TableDefinition } from '../../../node/definition/types.ts';
+import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
+import type { Untyped } from './untyped.ts';
+
+type Interference = {
+  readonly beforeInstall?: () => Promise<unknown>;
+  /** Runs before each transaction of the deployment. It interrupts the deployment if it throws. */
+  readonly beforeSend?: (message: unknown) => Promise<unknown>;
+  readonly rowsPerShare?: number;
+};
+
+export async function deploymentScene<T extends TableDefinition>(first: T) {
+  const [owner, stranger] = [0, 1].map((number) => devAccount(number).publicKey);
+  const state = emptyState(owner!, await sourceProgram(first), Date.UTC(2027, 0, 1));
+  const access = memoryAccess(state, owner!);
+  const clientOf = <Own extends TableDefinition>(own: Own) => typedClient(own, access);
+  const deploy = async (definition: TableDefinition, own: Interference = {}) => {
+    const program = await sourceProgram(definition);
+    const { rowsPerShare = 1_000_000 } = own;
+    const { run, ...plan } = await prepareDeployment(access, program, { rowsPerShare });
+    let queue: Promise<unknown> = Promise.resolve();
+    await run({
+      latest: access.latest,
+      install: async () => {
+        await own.beforeInstall?.();
+        state.program = program;
+        return access.latest({});
+      },
+      send: (line) => {
+        const sent = queue.then(async () => {
+          await own.beforeSend?.(line.message);
+          return access.send(line, {});
+        });
+        queue = sent;
+        return sent;
+      },
+    });
+    return plan;
+  };
+  return {
+    access,
+    stranger: memoryAccess(state, stranger!),
+    table: clientOf(first),
+    clientOf,
+    deploy,
+    plan: async (definition: TableDefinition) =>
+      prepareDeployment(access, await sourceProgram(definition)),
+    /** As `table configure` does, without any check. */
+    install: async <Own extends TableDefinition>(definition: Own) => {
+      state.program = await sourceProgram(definition);
+      return clientOf(definition);
+    },
+    rows: (): Record<string, unknown> =>
+      Object.fromEntries(
+        state.view.pieces(spanQuery(grains.rows)).map(({ line }) => JSON.parse(line!)),
+      ),
+  };
+}
+
+/** A definition with the same few operations for any data. */
+export function withPlainOperations(data: Untyped): Untyped {
+  const any = { '~standard': { version: 1, validate: (value: unknown) => ({ value }) } };
+  const call = ({ db }: Untyped, [name, method, ...given]: Untyped[]) => db[name][method](...given);
+  const allow = (): boolean => true;
+  const [first] = Object.keys(data.data.rows);
+  return {
+    data: data.data,
+    options: {},
+    operations: {
+      write: data.transaction(any, call),
+      read: data.query(any, call),
+      patch: data.transaction(any, ({ db }: Untyped, [name, id, fields]: Untyped[]) =>
+        db[name].update(id, (row: object) => ({ ...row, ...fields })),
+      ),
+      patchAll: data.bulk({
+        over: first,
+        allow,
+        input: any,
+        run: ({ row }: Untyped, fields: object | null) => (fields ? { ...row, ...fields } : row),
+      }),
+      load: data.import({ allow }),
+    },
+  };
+}
