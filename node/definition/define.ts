@@ -108,6 +108,10 @@ function checkNames(what: string, named: object, reserved: readonly string[] = [
 
 type IndexesOf<S, Parts> = Record<string, IndexFunctions<SchemaOutput<S>, IdWithParts<Parts>>>;
 
+type DeclaredCollection<S, Indexes, Parts> = Parts extends undefined
+  ? CollectionDeclaration<S, Indexes>
+  : { readonly schema: S; readonly indexes: Indexes; readonly idParts: Parts };
+
 /** Declares rows of one type, and their indexes. With `idParts`, an id is a list of strings and whole numbers. */
 export function collection<
   S extends StandardSchema,
@@ -115,11 +119,10 @@ export function collection<
   const Parts extends readonly IdPartType[] | undefined = undefined,
 >(
   schema: S,
-  indexes?: Indexes & IndexesOf<S, NoInfer<Parts>>,
+  indexes?: Indexes & IndexesOf<S, Parts>,
   options?: { readonly idParts: Parts },
   ...surplus: never[]
-): CollectionDeclaration<S, NoInfer<Indexes>> &
-  NoInfer<Parts extends undefined ? unknown : { readonly idParts: Parts }> {
+): DeclaredCollection<S, NoInfer<Indexes>, Parts> {
   checkSurplus(3, 'collection', [schema, indexes, options, ...surplus]);
   checkFields('the third argument of collection', options ?? {}, ['idParts']);
   return { schema, indexes: indexes ?? {}, ...options } as never;

@@ -1,4 +1,4 @@
-// Goal: the guides to tables, mirrors and shared tables, and the example of `transact`, work as they are written.
+// Goal: the guides to tables, mirrors, deployments and shared tables, and the example of `transact`, work as written.
 // Method: follow the pages in a terminal, on one development network, with a database server that the test starts.
 // Needs: postgres, sqlite
 import { spawnSync } from 'node:child_process';
@@ -27,9 +27,9 @@ const table = (line: string) =>
     environment: terminal.env as Record<string, string>,
   });
 
-test('a table is created, proved, queried, restored and migrated', async () => {
+test('a table is created, proved, queried and restored', async () => {
   expect(devFlags(paymentsGuide)).toContain(devFlags(tablesGuide));
-  expect(await followWithEdits(terminal, blocksOf(tablesGuide))).toBeGreaterThanOrEqual(15);
+  expect(await followWithEdits(terminal, blocksOf(tablesGuide))).toBeGreaterThanOrEqual(13);
   expect((await table('get shop accounts:ama')).out).toContain('"cents":9800');
   expect((await table('list')).out).toContain('shop');
 });
@@ -52,6 +52,11 @@ test.skipIf(lacksTools)('both databases of a mirror and a copy answer the querie
     expect(results[4]).toMatchObject([{ reply: '{"reply":{"left":9800}}', refusal: null }]);
     expect(results[5]).toMatchObject([{ value: expect.stringContaining('"cents":200') }]);
   }
+});
+
+test('a changed definition is deployed, and its rows are migrated', async () => {
+  terminal.exitCodes = { TABLE_DEPLOY_REFUSED: 2 };
+  expect(await followWithEdits(terminal, blocksOf('docs/guides/deploying.md'))).toBe(6);
 });
 
 test('partners audit, share and seal a table', async () => {

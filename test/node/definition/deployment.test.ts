@@ -36,7 +36,7 @@ const moved = reshaped('customers', [
 ]);
 
 async function filled(count = 3, definition = first) {
-  const scene = await deploymentScene<Untyped>(definition);
+  const scene = await deploymentScene(definition);
   const rows = Array.from({ length: count }, (_, at) => ({
     id: `a/${at}%`,
     value: { euros: at, town: `town${at % 2}` },
@@ -52,7 +52,7 @@ test('rows and indexes end as if the new definition had written them', async () 
     const name = seed % 2 === 0 ? 'customers' : 'accounts';
     const next = name === 'customers' ? moved : reshaped(name, changesOver(name));
     const scene = await filled(130 + random.below(130));
-    const table = scene.clientOf<Untyped>(next);
+    const table = scene.clientOf(next);
     const model = new Map<string, Untyped>();
     const addOld = (id: string, { euros, town }: Untyped) =>
       model.set(id, { cents: 100 * euros, city: town, level: id.length });
@@ -90,7 +90,7 @@ test('rows and indexes end as if the new definition had written them', async () 
       interruptions++;
     }
 
-    const direct = await deploymentScene<Untyped>(reshaped(name, []));
+    const direct = await deploymentScene(reshaped(name, []));
     const rows = [...model].map(([id, value]) => ({ id, value }));
     await direct.table.load(rows, { into: name });
     expect(scene.rows(), `seed ${seed}`).toEqual(direct.rows());
@@ -195,7 +195,7 @@ describe('a dangerous change is refused, and the table stays as it was', () => {
   test('a nested field', async () => {
     const withItem = (item: Untyped) =>
       define(accounts(v.object({ items: v.array(v.object(item)) })));
-    const scene = await deploymentScene<Untyped>(withItem({ a: v.number(), b: v.number() }));
+    const scene = await deploymentScene(withItem({ a: v.number(), b: v.number() }));
     await scene.table.write(['accounts', 'set', 'x', { items: [{ a: 1, b: 2 }] }]);
     await expect(scene.deploy(withItem({ a: v.number() }))).rejects.toThrow('accounts.items.*.b');
   });
@@ -247,7 +247,7 @@ test('an index whose function has changed is refused from the first repair until
   const changed = define({
     rows: { accounts: collection(Old, { byTown: { group: () => 'all' } }) },
   });
-  const table = scene.clientOf<Untyped>(changed);
+  const table = scene.clientOf(changed);
   const list = () => table.$rows.accounts.list('byTown', { group: 'all' });
   const seen: unknown[] = [];
   const beforeSend = async () => seen.push(await list().catch((error: Untyped) => error.refusal));
@@ -268,7 +268,7 @@ test('an index that keeps its entries stays readable while its field is renamed'
     migrations: [{ over: 'accounts', rename: { town: 'city' } }],
   });
   expect((await scene.plan(renamed)).steps).toEqual(['rename accounts.town to city: 3 rows']);
-  const table = await scene.install<Untyped>(renamed);
+  const table = await scene.install(renamed);
   await table.patchAll(null);
   const { rows } = (await table.read(['accounts', 'list', 'byTown', { group: 'town1' }])).value;
   expect(rows).toEqual([{ id: 'a/1%', value: { euros: 1, city: 'town1' } }]);
@@ -279,7 +279,7 @@ test('an index that keeps its entries stays readable while its field is renamed'
 test('no operation can write a row that a migration would change again', async () => {
   const scene = await filled();
   const loose = collection(v.looseObject({}));
-  const table = await scene.install<Untyped>(
+  const table = await scene.install(
     define({ rows: { accounts: loose }, migrations: changesOver('accounts') }),
   );
   await table.patch(['accounts', 'a/1%', { pounds: 1 }]);
@@ -288,7 +288,7 @@ test('no operation can write a row that a migration would change again', async (
 
 test('while a move is pending, nothing that needs all rows can run', async () => {
   const scene = await filled();
-  const table = await scene.install<Untyped>(moved);
+  const table = await scene.install(moved);
   const row = { cents: 1, city: 'x', level: 1 };
   const needingAll = [
     () => table.$rows.customers.list('byCents'),
@@ -321,7 +321,7 @@ test('any writer can send repairs, which harm nothing, but only an owner can fin
 test('a writer can expose an index that an owner has declared complete too early', async () => {
   const scene = await filled();
   const indexed = define({ rows: { accounts: collection(Old, { byTown, all: {} }) } });
-  const table = await scene.install<Untyped>(indexed);
+  const table = await scene.install(indexed);
   await scene.access.send({ key: '$migrate', message: 'finish' }, {});
   expect((await scene.plan(indexed)).steps).toEqual([expect.stringContaining('accounts.all')]);
   await scene.stranger.send({ key: '$migrate', message: ['accounts:a%2F1%25'] }, {});

@@ -4,34 +4,15 @@ import fc from 'fast-check';
 import * as v from 'valibot';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { memoryTable } from '../../../node/authoring/memory-table/memory-table.ts';
-import { collection, defineData, defineTable } from '../../../node/definition/define.ts';
+import { collection, defineData } from '../../../node/definition/define.ts';
 import { idRules, prefixKey } from '../../../node/definition/row-ids.ts';
 import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
+import typed, { data } from '../../support/definition/lines.ts';
 import { chance } from '../../simulation/random.ts';
 import { deploymentScene, withPlainOperations } from '../../support/definition/deployment.ts';
 import type { Untyped } from '../../support/definition/untyped.ts';
 
-const data = defineData({
-  rows: {
-    lines: collection(
-      v.object({ count: v.number() }),
-      { byItem: { group: (_, [, , item]) => item, sort: (row) => row.count } },
-      { idParts: ['string', 'number', 'string'] },
-    ),
-    users: collection(v.object({ email: v.nullable(v.string()), age: v.number() }), {
-      byEmail: { group: (user) => user.email, unique: true },
-    }),
-  },
-});
 const plain = withPlainOperations(data);
-const typed = defineTable(data, {
-  order: data.transaction(({ newId }) => [newId(), newId()]),
-  signedOrder: data.signed(({ newId }) => [newId(), newId()]),
-  lines: data.query(v.string(), ({ db }, shop) => db.lines.list({ prefix: [shop] }).rows),
-  number: data.bulk({ over: 'lines', allow: () => true, run: ({ id }) => ({ count: id[1] }) }),
-  load: data.import({ allow: () => true }),
-  loadUsers: data.import({ into: 'users', allow: () => true }),
-});
 
 describe('an id with parts', () => {
   const types = ['string', 'number', 'string', 'string'] as const;
@@ -107,7 +88,7 @@ describe('a unique index', () => {
   const user = (email: string | null) => ({ email, age: 1 });
 
   test('refuses exactly the writes that would repeat a value', async () => {
-    const { table } = await deploymentScene<Untyped>(plain);
+    const { table } = await deploymentScene(plain);
     const random = chance(3, 'users');
     const emails = new Map<string, string | null>();
     let refusals = 0;
@@ -130,7 +111,7 @@ describe('a unique index', () => {
 
   test('fails a batch that would repeat a value', async () => {
     const usersFirst = withPlainOperations(defineData({ rows: { users: data.data.rows.users } }));
-    const { table, rows } = await deploymentScene<Untyped>(usersFirst);
+    const { table, rows } = await deploymentScene(usersFirst);
     const load = (...pairs: string[]) =>
       table.load(
         pairs.map(([id, email]) => ({ id, value: user(email!) })),
@@ -150,9 +131,9 @@ describe('a unique index', () => {
 
   test('takes no new value until it is built', async () => {
     const withoutIndex = defineData({ rows: { users: collection(data.data.rows.users.schema) } });
-    const scene = await deploymentScene<Untyped>(withPlainOperations(withoutIndex));
+    const scene = await deploymentScene(withPlainOperations(withoutIndex));
     await scene.table.write(['users', 'set', 'one', user('a')]);
-    const table = await scene.install<Untyped>(plain);
+    const table = await scene.install(plain);
     const repeat = () => table.write(['users', 'set', 'two', user('a')]);
     await expect(repeat()).rejects.toThrow('index-incomplete');
     await expect(table.load([{ id: 'two', value: user('a') }], { into: 'users' })).rejects.toThrow(

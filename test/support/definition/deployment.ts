@@ -15,11 +15,11 @@ type Interference = {
   readonly rowsPerShare?: number;
 };
 
-export async function deploymentScene<T extends TableDefinition>(first: T) {
+export async function deploymentScene(first: TableDefinition) {
   const [owner, stranger] = [0, 1].map((number) => devAccount(number).publicKey);
   const state = emptyState(owner!, await sourceProgram(first), Date.UTC(2027, 0, 1));
   const access = memoryAccess(state, owner!);
-  const clientOf = <Own extends TableDefinition>(own: Own) => typedClient(own, access);
+  const clientOf = (own: TableDefinition): Untyped => typedClient(own, access);
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
     const program = await sourceProgram(definition);
     const { rowsPerShare = 1_000_000 } = own;
@@ -52,7 +52,7 @@ export async function deploymentScene<T extends TableDefinition>(first: T) {
     plan: async (definition: TableDefinition) =>
       prepareDeployment(access, await sourceProgram(definition)),
     /** As `table configure` does, without any check. */
-    install: async <Own extends TableDefinition>(definition: Own) => {
+    install: async (definition: TableDefinition) => {
       state.program = await sourceProgram(definition);
       return clientOf(definition);
     },

@@ -1,0 +1,81 @@
+// Goal: `table deploy` migrates a shared table with one approval of each owner, `table configure` warns, and
+// built programs have the features that row-ids.test.ts checks on their source.
+// Method: the commands, on a development network.
+import { writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildProgram } from '../../../node/authoring/build.ts';
+import { tableCommands } from '../../../node/cli/table/table.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
+import { runWords } from '../../support/cli/command-line.ts';
+import { Terminal } from '../../support/manual/terminal.ts';
+
+const terminal = new Terminal();
+afterAll(terminal.close);
+
+async function build(file: string): Promise<void> {
+  const entry = basename(file);
+  const sources = [join(packageRoot, dirname(file))] as const;
+  const kind = { language: 'ts', runtime: 3, isOwn: true, isTable: true } as const;
+  const recipe = { name: 'p', version: '1', cut: { kind: 'lines' } as const, sources, entry };
+  writeFileSync(terminal.at(entry.replace('.ts', '.wasm')), await buildProgram({ ...recipe, ...kind }));
+}
+
+beforeAll(async () => {
+  const files = ['before', 'after'].map((name) => `bench/tables/migration/${name}.ts`);
+  const builds = [...files, 'test/support/definition/lines.ts'].map(build);
+  await Promise.all([terminal.startDev('--nodes 4'), ...builds]);
+});
+
+async function table(line: string, exitCode = 0) {
+  const ended = await runWords(tableCommands, `table ${line} --trust dev`.split(' '), {
+    directory: terminal.env.PWD!,
+    environment: terminal.env as Record<string, string>,
+  });
+  expect(ended.exitCode, ended.err).toBe(exitCode);
+  return ended;
+}
+
+test('shared owners approve a migration once each, and an audit sees no edit', async () => {
+  const rows = Array.from({ length: 300 }, (_, at) => `a${at},north,${at}\n`);
+  writeFileSync(terminal.at('accounts.csv'), `name,branch,cents\n${rows.join('')}`);
+  await table('create bank --program before.wasm --owners dev0 dev1 --threshold 2');
+  await table('call bank load --from accounts.csv --key name');
+  const deploy = 'deploy dev0/bank --program after.wasm';
+  const { document } = await table(`${deploy} --dry-run --account dev5 --json`);
+  expect(document.data.steps).toContain('move the rows of accounts into customers: 300 rows');
+  expect((await table(deploy, 5)).err).toContain('approval 1 of 2');
+  expect((await table('get bank accounts:a7')).out).toContain('"cents":7');
+  await table(`${deploy} --account dev1`);
+  expect((await table('get bank customers:a7')).out).toContain('{"balance":7,"branch":"north"}');
+  const again = await table(`${deploy} --json`);
+  expect(again.document.data).toMatchObject({ steps: [], isInstalled: false });
+  const audit = await table('audit bank --since 0 --program before.wasm --program after.wasm');
+  expect(audit.out).toContain('VERIFIED');
+});
+
+test('a program that strands rows is refused by deploy, and gets a warning from configure', async () => {
+  const text = "{ from: 'customers', into: 'accounts' }";
+  const refused = await table('deploy bank --program before.wasm --json', 2);
+  expect(refused.document.errors).toMatchObject([
+    { code: 'TABLE_DEPLOY_REFUSED', message: expect.stringContaining(text), mayBeApplied: false },
+  ]);
+  expect((await table('configure bank --program before.wasm', 5)).err).toContain(text);
+});
+
+test('ids with parts are imported from a file and from an export, and a unique value is kept', async () => {
+  const lines = [10, 9].map((order) => `"[""north"",${order},""bolt""]",${order}\n`);
+  writeFileSync(terminal.at('lines.csv'), `id,count\n${lines.join('')}`);
+  await table('create shop --program lines.wasm');
+  await table('create copy --program lines.wasm');
+  expect((await table('call shop load --from lines.csv --key id', 8)).err).toContain('"into"');
+  await table('call shop load --into lines --from lines.csv --key id');
+  await table('export shop --out shop.jsonl');
+  await table('call copy load --into lines --from shop.jsonl');
+  expect(JSON.parse((await table('call copy lines "north"')).out)).toEqual(
+    [9, 10].map((count) => ({ id: ['north', count, 'bolt'], value: { count } })),
+  );
+  const register = `call shop register "ama@example.com" --created-ms ${Date.now()} --id`;
+  await table(`${register} one`);
+  expect((await table(`${register} two`, 8)).err).toContain('unique index users.byEmail');
+});
