@@ -106,26 +106,27 @@ function checkNames(what: string, named: object, reserved: readonly string[] = [
   }
 }
 
-type IndexesOf<S, Parts> = Record<string, IndexFunctions<SchemaOutput<S>, IdWithParts<Parts>>>;
-
-type DeclaredCollection<S, Indexes, Parts> = Parts extends undefined
-  ? CollectionDeclaration<S, Indexes>
-  : { readonly schema: S; readonly indexes: Indexes; readonly idParts: Parts };
+type IndexesOf<S, Id> = Record<string, IndexFunctions<SchemaOutput<S>, Id>>;
 
 /** Declares rows of one type, and their indexes. With `idParts`, an id is a list of strings and whole numbers. */
 export function collection<
   S extends StandardSchema,
-  Indexes extends IndexesOf<S, Parts> = Record<never, never>,
-  const Parts extends readonly IdPartType[] | undefined = undefined,
+  Indexes extends IndexesOf<S, string> = Record<never, never>,
+>(schema: S, indexes?: Indexes & IndexesOf<S, string>): CollectionDeclaration<S, NoInfer<Indexes>>;
+export function collection<
+  S extends StandardSchema,
+  Indexes extends IndexesOf<S, IdWithParts<Parts>>,
+  const Parts extends readonly IdPartType[],
 >(
   schema: S,
-  indexes?: Indexes & IndexesOf<S, Parts>,
-  options?: { readonly idParts: Parts },
-  ...surplus: never[]
-): DeclaredCollection<S, NoInfer<Indexes>, Parts> {
-  checkSurplus(3, 'collection', [schema, indexes, options, ...surplus]);
+  indexes: Indexes & IndexesOf<S, IdWithParts<Parts>>,
+  options: { readonly idParts: Parts },
+): NoInfer<{ readonly schema: S; readonly indexes: Indexes; readonly idParts: Parts }>;
+export function collection(...given: [StandardSchema, unknown?, object?]): CollectionDeclaration {
+  const [schema, indexes, options] = given;
+  checkSurplus(3, 'collection', given);
   checkFields('the third argument of collection', options ?? {}, ['idParts']);
-  return { schema, indexes: indexes ?? {}, ...options } as never;
+  return { schema, indexes: indexes ?? {}, ...options } as CollectionDeclaration;
 }
 
 function checkIndex(name: string, declared: IndexFunctions<never, never>): void {

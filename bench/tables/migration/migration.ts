@@ -97,7 +97,10 @@ async function measure(cleanup: (() => unknown)[]) {
     count++;
   }
   const { rows } = await tables.status('bank');
-  assert(count === rowCount && rows === 2 * rowCount + 1, 'only rows, entries and a state are left');
+  assert(
+    count === rowCount && rows === 2 * rowCount + 1,
+    'only rows, entries and a state are left',
+  );
   const audit = 'audit bank --since 0 --program before.wasm --program after.wasm';
   await command(process.execPath, words(audit), folder);
   return { quiet, busy, seconds };

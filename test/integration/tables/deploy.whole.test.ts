@@ -18,7 +18,10 @@ async function build(file: string): Promise<void> {
   const sources = [join(packageRoot, dirname(file))] as const;
   const kind = { language: 'ts', runtime: 3, isOwn: true, isTable: true } as const;
   const recipe = { name: 'p', version: '1', cut: { kind: 'lines' } as const, sources, entry };
-  writeFileSync(terminal.at(entry.replace('.ts', '.wasm')), await buildProgram({ ...recipe, ...kind }));
+  writeFileSync(
+    terminal.at(entry.replace('.ts', '.wasm')),
+    await buildProgram({ ...recipe, ...kind }),
+  );
 }
 
 beforeAll(async () => {

@@ -7,9 +7,9 @@ import { memoryTable } from '../../../node/authoring/memory-table/memory-table.t
 import { collection, defineData } from '../../../node/definition/define.ts';
 import { idRules, prefixKey } from '../../../node/definition/row-ids.ts';
 import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
-import typed, { data } from '../../support/definition/lines.ts';
 import { chance } from '../../simulation/random.ts';
 import { deploymentScene, withPlainOperations } from '../../support/definition/deployment.ts';
+import typed, { data } from '../../support/definition/lines.ts';
 import type { Untyped } from '../../support/definition/untyped.ts';
 
 const plain = withPlainOperations(data);
