@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build, buildSync, type Plugin } from 'esbuild';
-import { codeCatalogue } from '../node/base/codes.ts';
+import { codeCatalogue, codeEntry } from '../node/base/codes.ts';
 import { sqlEngine } from '../node/engines/sql/engine.ts';
 import { browserRemedy } from '../pages/browser-text.ts';
 import { bundleOptions } from './bundle-options.ts';
@@ -15,6 +15,10 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const verdictPattern =
   /^((AUDIT|RECEIPT|STATE_PROOF|TABLE_PROOF|ANSWER_PROOF)_|TABLE_ROWS_NEEDED$)/;
 const verdictCodes = codeCatalogue.filter(({ code }) => verdictPattern.test(code));
+
+const refutingCodes = codeCatalogue
+  .filter(({ exitCode }) => exitCode === codeEntry('TABLE_ANSWER_WRONG')!.exitCode)
+  .map(({ code }) => code);
 
 const common = { absWorkingDir: root, bundle: true, minify: true, write: false } as const;
 
@@ -92,6 +96,7 @@ export async function explorerFiles(): Promise<Record<string, string>> {
     codes: codesOf(
       /^(AUDIT|RECEIPT|INPUT|JOB|NETWORK|CLIENT|API|STATEMENT)_|^TABLE_(ANSWER|VERSION)/,
     ),
+    refutingCodes: quoted(refutingCodes),
     scriptDigests: quoted(Object.fromEntries(digests)),
   });
   // With trusted types, the browser refuses to interpret a string as markup.

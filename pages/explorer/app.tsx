@@ -10,6 +10,8 @@ import { access, ask, node, storageKeys, useNetwork } from './network.ts';
 import { Page, trustName } from './parts.tsx';
 import { AccountPage } from './views/account.tsx';
 import { BlockPage, BlocksPage, TransactionPage } from './views/blocks.tsx';
+import { CallPage } from './views/calls.tsx';
+import { CollectionPage } from './views/collections.tsx';
 import { JobPage, JobsPage } from './views/jobs.tsx';
 import { MachinePage, MachinesPage } from './views/machines.tsx';
 import { OverviewPage } from './views/overview.tsx';
@@ -58,7 +60,7 @@ const pages = Object.entries({
   [`/machines/${id}`]: (at: Parts) => <MachinePage address={at[0]!} />,
   [`/tables(?:/from/${id})?`]: (at: Parts) => <TablesPage from={at[0]} />,
   [`/tables/${id}(?:/from/${number})?`]: (at: Parts) => (
-    <TablePage address={at[0]!} from={Number(at[1] ?? 0)} />
+    <TablePage address={at[0]!} from={numberOf(at[1])} />
   ),
   [`/tables/${id}/versions(?:/from/${number})?`]: (at: Parts) => (
     <VersionsPage address={at[0]!} from={at[1]} />
@@ -68,6 +70,25 @@ const pages = Object.entries({
   ),
   [`/tables/${id}(?:/versions/${number})?/rows/${text}`]: (at: Parts) => (
     <RowPage address={at[0]!} at={numberOf(at[1])} rowKey={textOf(at[2]!)} />
+  ),
+  [`/tables/${id}/collections/${text}(?:/index/${text})?(?:/group=([^/]*))?(?:/after/${text})?`]: (
+    at: Parts,
+  ) => {
+    const [collection, index, group, after] = [1, 2, 3, 4].map(
+      (part) => at[part] && textOf(at[part]),
+    );
+    const selection = {
+      collection: collection!,
+      index: index === '-' ? null : index,
+      group,
+      after,
+    };
+    return <CollectionPage address={at[0]!} selection={selection} />;
+  },
+  [`/tables/${id}/calls/${number}/${number}/${number}`]: (at: Parts) => (
+    <CallPage
+      name={{ table: at[0]!, number: Number(at[1]), order: Number(at[2]), line: Number(at[3]) }}
+    />
   ),
   [`/tables/${id}/ranges/${text}(?:/after/${text})?`]: (at: Parts) => (
     <RangePage address={at[0]!} prefix={textOf(at[1]!)} after={at[2] && textOf(at[2])} />

@@ -11,6 +11,9 @@ import { dateText } from './date-text.ts';
 /** The meaning and remedy of each code, injected by the bundler. */
 declare const codes: Readonly<Record<string, readonly [meaning: string, remedy: string]>>;
 
+/** The codes that mean that something has failed verification, also injected. */
+declare const refutingCodes: readonly string[];
+
 type StateWords = { readonly name: string; readonly sentence: string };
 
 export const stateWords: Readonly<Record<JobView['state'], StateWords>> = {
@@ -48,7 +51,15 @@ export function failureText(error: unknown): string {
   return failureSentence(error instanceof ProtocolError ? error.code : null, error.message);
 }
 
-export function failureSentence(code: string | null, message: string): string {
+/** The node has sent something that is provably wrong, as opposed to nothing. */
+export class FalseAnswer extends Error {}
+
+export function taskError(code: string | null, message: string): Error {
+  const sentence = failureSentence(code, message);
+  return refutingCodes.includes(code ?? '') ? new FalseAnswer(sentence) : new Error(sentence);
+}
+
+function failureSentence(code: string | null, message: string): string {
   const [first = '', ...rest] = visible(browserText(message));
   const remedy = codes[code ?? '']?.[1] ?? '';
   const sentence = `${first.toUpperCase()}${rest.join('')}`.replace(/[.!]?$/, '.');

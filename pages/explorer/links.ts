@@ -1,4 +1,5 @@
 /** The URLs of the explorer's pages. They are fragments, so they survive a reload without any route of the node. */
+import type { RowSelection } from './workers/collections.ts';
 
 /** Any text as one segment of a path. The router would decode percent signs, so they become tildes. */
 export function segment(text: string): string {
@@ -22,6 +23,16 @@ export const links = {
   machine: (address: string) => `#/machines/${address}`,
   table: (address: string) => `#/tables/${address}`,
   version: (address: string, version: number) => `#/tables/${address}/versions/${version}`,
+  call: (address: string, number: number, order: number, line: number) =>
+    `#/tables/${address}/calls/${number}/${order}/${line}`,
+  /** A group can be empty, and a hyphen stands for no index. */
+  collection: (address: string, { collection, index, group, after }: RowSelection) =>
+    [
+      `#/tables/${address}/collections/${segment(collection)}`,
+      index === undefined ? '' : `/index/${segment(index ?? '-')}`,
+      group === undefined ? '' : `/group=${segment(group)}`,
+      after === undefined ? '' : `/after/${segment(after)}`,
+    ].join(''),
   range: (address: string, prefix: string, after?: string) =>
     `#/tables/${address}/ranges/${segment(prefix)}${after === undefined ? '' : `/after/${segment(after)}`}`,
   row: (address: string, key: string, version?: number) =>

@@ -1,16 +1,20 @@
 /** Fetches what a page shows, and displays the wait and the failure. */
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { failureText } from './labels.ts';
+import { FalseAnswer, failureText } from './labels.ts';
 import { useNetwork } from './network.ts';
 
 export type Loading<T> = {
   readonly data?: T | undefined;
+  /** What the node has reported, until `data` replaces it. It stays if the load fails. */
+  readonly reported?: T | undefined;
   readonly error?: string | undefined;
+  /** Whether the error is that of a failed verification. */
+  readonly isFalse?: boolean;
   readonly reload: () => void;
 };
 
-type Result<T> = { readonly of: string; readonly data?: T; readonly error?: string };
+type Result<T> = Omit<Loading<T>, 'reload'> & { readonly of: string };
 
 /**
  * @param of - What is loaded. Data that was loaded for anything else is never returned.
@@ -18,13 +22,14 @@ type Result<T> = { readonly of: string; readonly data?: T; readonly error?: stri
  */
 export function useLoad<T>(
   of: string,
-  load: (signal: AbortSignal) => Promise<T>,
+  load: (signal: AbortSignal, report: (reported: T) => void) => Promise<T>,
   isLive = false,
 ): Loading<T> {
   const { news, lost } = useNetwork();
   const [result, setResult] = useState<Result<T>>({ of });
   const [turn, setTurn] = useState(0);
   const isBusy = useRef(false);
+  const loadedNews = useRef(news);
   const reload = (): void => setTurn((before) => before + 1);
   useEffect(() => {
     const stop = new AbortController();
@@ -33,16 +38,27 @@ export function useLoad<T>(
       isBusy.current = false;
       setResult({ of, ...outcome });
     };
+    let reported: T | undefined;
+    const report = (given: T): void => {
+      reported = given;
+      if (!stop.signal.aborted) setResult({ of, reported });
+    };
     isBusy.current = true;
-    load(stop.signal).then(
+    loadedNews.current = news;
+    load(stop.signal, report).then(
       (data) => end({ data }),
-      (error: unknown) => end({ error: failureText(error) }),
+      (error: unknown) =>
+        end({ reported, error: failureText(error), isFalse: error instanceof FalseAnswer }),
     );
     return () => stop.abort();
   }, [of, turn]);
   useEffect(() => {
     if (!isBusy.current && lost === null && (isLive || result.error !== undefined)) reload();
   }, [isLive ? news : 0, lost === null]);
+  // A block may have arrived during the load.
+  useEffect(() => {
+    if (isLive && !isBusy.current && lost === null && loadedNews.current !== news) reload();
+  }, [result]);
   return result.of === of ? { ...result, reload } : { reload };
 }
 
@@ -63,12 +79,16 @@ type LoadedProps<T> = {
   readonly children: (data: T) => ComponentChildren;
 };
 
-export function Loaded<T>({ from: { data, error }, wait = 'Loading …', children }: LoadedProps<T>) {
-  if (error !== undefined)
-    return (
-      <p class="failure" role="alert">
-        {error}
-      </p>
-    );
-  return data === undefined ? <p class="hint waiting">{wait}</p> : children(data);
+export function Failure({ of: { error, isFalse } }: { readonly of: Loading<unknown> }) {
+  return (
+    <p class="failure" role="alert">
+      {isFalse && <strong>This node’s answer is false. </strong>}
+      {error}
+    </p>
+  );
+}
+
+export function Loaded<T>({ from, wait = 'Loading …', children }: LoadedProps<T>) {
+  if (from.error !== undefined) return <Failure of={from} />;
+  return from.data === undefined ? <p class="hint waiting">{wait}</p> : children(from.data);
 }

@@ -3,6 +3,7 @@
  *
  * - `app.tsx` has the frame, and maps each URL to its page. `links.ts` builds those URLs.
  * - `network.ts` polls the node, and `load.tsx` fetches what a page needs. `parts.tsx` has shared components.
+ * - `definitions.ts` recognizes the tables that run a definition, whose pages show collections and calls.
  * - `views/` has the pages. They display the node's responses, which are not verified.
  * - `workers/` does all verification and all slow work, with the client library: `tables.ts` for rows and
  *   versions, and `jobs.ts` for running jobs and auditing receipts. `start-worker.ts` loads them on demand.

@@ -3,9 +3,13 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import type { NameView } from '../../node/api-schema/name-view.ts';
 import { cutText, unmistakable, valueText } from '../../node/base/text.ts';
+import { signerId } from '../../node/client/requests/request.ts';
+import { hex } from '../../protocol/bytes.ts';
+import { devAccount, devAccountCount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { copyText, visible } from '../elements.ts';
 import { dateText } from './date-text.ts';
 import { links } from './links.ts';
+import { Failure, type Loading } from './load.tsx';
 import { access, storageKeys, useNetwork } from './network.ts';
 
 type WithChildren = { readonly children?: ComponentChildren };
@@ -127,7 +131,9 @@ export function Id({
   const short = id.startsWith('baf') ? `${id.slice(0, 16)}…` : `${id.slice(0, 12)}…`;
   const label = (
     <>
-      {name !== undefined && <bdi>{nameText(name)} </bdi>}
+      {name !== undefined && (
+        <bdi class={name.length <= 'dev0'.length ? 'short' : undefined}>{nameText(name)} </bdi>
+      )}
       <code title={id}>{short}</code>
     </>
   );
@@ -155,9 +161,29 @@ function readOwnNames(): ReadonlyMap<string, string> {
 }
 const ownNames = readOwnNames();
 
+let devNames: ReadonlyMap<string, string> | undefined;
+
+/** The keys of development accounts are the same on every network. As a signer, a key has another id. */
+function devName(id: string): string | undefined {
+  devNames ??= new Map(
+    Array.from({ length: devAccountCount }, (_, at) => devAccount(at).publicKey).flatMap(
+      (publicKey, at) =>
+        [hex(publicKey), signerId({ kind: 'ed25519', publicKey })].map(
+          (one) => [one, `dev${at}`] as const,
+        ),
+    ),
+  );
+  return devNames.get(id);
+}
+
+/** An end user who has signed a call, and needs no account. */
+export function Signer({ id }: { readonly id: string }) {
+  return <Id id={id} name={devName(id)} />;
+}
+
 export function useAccountName(id: string | undefined): string | undefined {
   const declared = useNetwork().names.find(({ key }) => key === id)?.name;
-  return ownNames.get(id ?? '') ?? declared;
+  return id === undefined ? id : (ownNames.get(id) ?? declared ?? devName(id));
 }
 
 export function Account({ id }: { readonly id: string }) {
@@ -212,6 +238,35 @@ export function Verified() {
     <p class="checked">
       <strong>Verified</strong> against {trustName}
     </p>
+  );
+}
+
+type CheckedProps<T> = {
+  readonly title: string;
+  readonly from: Loading<T>;
+  readonly children: (data: NonNullable<T>) => ComponentChildren;
+};
+
+function Mark({ of: { data, error, isFalse } }: { readonly of: Loading<unknown> }) {
+  if (data !== undefined) return <Verified />;
+  if (error === undefined) return <span class="badge waiting">Reported, verifying …</span>;
+  return isFalse ? (
+    <strong class="badge failed">False</strong>
+  ) : (
+    <span class="badge">Not verified</span>
+  );
+}
+
+/** A card that shows what the node reports at once, and is marked when the verification has ended. */
+export function Checked<T>({ title, from, children }: CheckedProps<T>) {
+  const shown = from.data ?? from.reported;
+  const hasFailed = from.error !== undefined;
+  return (
+    <Card title={title} aside={(shown !== undefined || from.isFalse) && <Mark of={from} />}>
+      {hasFailed && <Failure of={from} />}
+      {shown === undefined && !hasFailed && <p class="hint waiting">Verifying …</p>}
+      {shown != null && <div class={from.isFalse ? 'false' : undefined}>{children(shown)}</div>}
+    </Card>
   );
 }
 

@@ -1,7 +1,7 @@
 /** Loads the script of a worker when it is first needed, and starts a worker for each task. */
 import { routes } from '../../node/api-schema/routes/routes.ts';
 import type { RunEvent } from '../../node/client/jobs/generator.ts';
-import { failureSentence } from './labels.ts';
+import { taskError } from './labels.ts';
 import { access } from './network.ts';
 import type { JobTasks } from './workers/jobs.ts';
 import type { TaskAnswer } from './workers/serve.ts';
@@ -41,17 +41,22 @@ async function scriptUrl(name: keyof Scripts): Promise<string> {
   return scriptUrls.get(name)!;
 }
 
-type TaskOptions = { readonly signal?: AbortSignal; readonly heard?: (event: RunEvent) => void };
+type TaskOptions<Result> = {
+  readonly signal?: AbortSignal;
+  readonly heard?: (event: RunEvent) => void;
+  /** Some tasks pass on what the node reports before they verify it. */
+  readonly reported?: (result: Result) => void;
+};
 
 /**
  * Performs a task in a new worker, which is terminated afterwards.
- * @throws Error with a message for the reader; the signal's reason
+ * @throws Error with a message for the reader, which is a FalseAnswer if a check has failed; the signal's reason
  */
 export async function perform<Script extends keyof Scripts, Kind extends keyof Scripts[Script]>(
   script: Script,
   kind: Kind,
   task: TaskOf<Scripts[Script][Kind]>['task'],
-  { signal, heard }: TaskOptions = {},
+  { signal, heard, reported }: TaskOptions<TaskOf<Scripts[Script][Kind]>['result']> = {},
 ): Promise<TaskOf<Scripts[Script][Kind]>['result']> {
   const url = await scriptUrl(script);
   signal?.throwIfAborted();
@@ -61,8 +66,9 @@ export async function perform<Script extends keyof Scripts, Kind extends keyof S
     worker.onerror = (event) => reject(new Error(event.message || 'The worker did not start.'));
     worker.onmessage = ({ data }: MessageEvent<TaskAnswer>) => {
       if (data.kind === 'event') heard?.(data.event);
-      else if (data.kind === 'done') resolve(data.result as never);
-      else reject(new Error(failureSentence(data.code, data.message)));
+      else if (data.kind === 'failed') reject(taskError(data.code, data.message));
+      else if (data.kind === 'reported') reported?.(data.result as never);
+      else resolve(data.result as never);
     };
     worker.postMessage({ kind, task, access });
   });

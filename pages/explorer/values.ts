@@ -2,7 +2,7 @@
 import type { SentMessage } from '../../node/client/feed/one-version.ts';
 import { outcomeOfMessage } from '../../node/client/tables/text.ts';
 import { tryOrNull } from '../../protocol/errors.ts';
-import { parseJson } from '../../protocol/json.ts';
+import { isRecord, parseJson } from '../../protocol/json.ts';
 import { timeMsMax } from '../../protocol/params.ts';
 
 /** A column with a longer value comes after the others. */
@@ -30,6 +30,34 @@ export function claimedRequest(message: string): ClaimedRequest | null {
   const isTime = Number.isInteger(deadlineMs) && deadlineMs >= 0 && deadlineMs <= timeMsMax;
   if (typeof body !== 'string' || !isTime || Object.keys(others).length > 0) return null;
   return tryOrNull(() => ({ body: JSON.stringify(parseJson(body)), deadlineMs }));
+}
+
+/** The parts of a call in the format of definitions. A message in any other form is shown whole, as the input. */
+export function callParts({
+  message,
+  reply,
+}: Readonly<Record<'message' | 'reply', string | null>>): {
+  readonly input: unknown;
+  readonly id?: unknown;
+  readonly reply: unknown;
+} {
+  // A node's report can be any text.
+  const answer = tryOrNull(() => parseJson(reply ?? 'null'));
+  const parts = { reply: isRecord(answer) ? answer.reply : answer };
+  if (message === null) return { ...parts, input: undefined };
+  const request = tryOrNull(() => claimedRequest(message));
+  if (request !== null) return { ...parts, input: parseJson(request.body) };
+  const sent = tryOrNull(() => parseJson(message)) ?? message;
+  const isCall = isRecord(sent) && Object.keys(sent).every((name) => callFields.includes(name));
+  return isCall ? { ...parts, input: sent.input, id: sent.id } : { ...parts, input: sent };
+}
+
+const callFields = ['input', 'id', 'createdMs', 'bulk', 'settings'];
+
+/** The operation that a message to `step` names, if it has the format of definitions. */
+export function operationOf(message: string): string | null {
+  const { bulk, reindex } = Object(tryOrNull(() => parseJson(message)));
+  return typeof bulk === 'string' ? bulk : typeof reindex === 'string' ? '$reindex' : null;
 }
 
 /** `tone` is the class of its badge. */

@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { valueText } from '../../node/base/text.ts';
 import { messagesOf } from '../../node/client/feed/watch.ts';
-import { claimedRequest, columnsOf, shownOutcome } from '../../pages/explorer/values.ts';
+import { callParts, claimedRequest, columnsOf, shownOutcome } from '../../pages/explorer/values.ts';
 import { linesOf } from '../support/tables/model.ts';
 
 test('a string has quotes only if it could pass for something else', () => {
@@ -57,4 +57,18 @@ test.each([
   expect(shownOutcome(sent)).toEqual({ tone, text });
   expect(shownOutcome({ ...sent, failure: 'TABLE_NOT_SMALL' }).tone).toBe('failed');
   expect(shownOutcome({ ...sent, cause: 'refused', refusal: 'expired' }).tone).toBe('failed');
+});
+
+test('takes a call apart, and shows any other message whole', () => {
+  const message = '{"createdMs":1,"id":"a","input":{"cents":3}}';
+  expect(callParts({ message, reply: '{"reply":7}' })).toEqual({
+    input: { cents: 3 },
+    id: 'a',
+    reply: 7,
+  });
+  for (const [other, input] of [
+    ['{"input":1,"step":2}', { input: 1, step: 2 }],
+    ['{"not JSON', '{"not JSON'],
+  ] as const)
+    expect(callParts({ message: other, reply: '{' })).toEqual({ input, reply: null });
 });

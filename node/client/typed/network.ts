@@ -76,7 +76,7 @@ async function awaitNotice(
   }
 }
 
-async function openLatest(
+export async function openLatest(
   session: TableSession,
   table: Uint8Array,
   recency: Recency,

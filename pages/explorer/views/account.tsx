@@ -3,7 +3,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { figure } from '../labels.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { ask, node, useNetwork } from '../network.ts';
-import { Accounts, Card, Facts, Id, nameText, oneLine, Page } from '../parts.tsx';
+import { Accounts, Card, Facts, Id, nameText, oneLine, Page, useAccountName } from '../parts.tsx';
 import { TableGrid } from './table.tsx';
 
 export function AccountPage({ id }: { readonly id: string }) {
@@ -11,7 +11,7 @@ export function AccountPage({ id }: { readonly id: string }) {
   const account = useLoad(id, () => node.account(unhex(id)!), true);
   const tables = useLoad(id, () => ask.tables({ limit: 50 }, id));
   return (
-    <Page title={declared ? nameText(declared.name) : id.slice(0, 12)} kind="Account">
+    <Page title={nameText(useAccountName(id) ?? id.slice(0, 12))} kind="Account">
       <Card title="Summary">
         <Loaded from={account}>
           {({ tokens, owns = [], bonds = [] }) => (

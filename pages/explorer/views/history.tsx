@@ -6,8 +6,9 @@ import { Loaded, useLoad } from '../load.tsx';
 import { Card, Grid, Time, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import type { RowHistory } from '../workers/row-history.ts';
+import { fields } from './messages.tsx';
 import { EarlierMessages } from './row-messages.tsx';
-import { fields, senderOf } from './version.tsx';
+import { senderOf } from './version.tsx';
 
 const endTexts: Readonly<Record<RowHistory['end'], string>> = {
   limit: 'Earlier versions have not been searched yet.',

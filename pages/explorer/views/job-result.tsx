@@ -48,7 +48,7 @@ export function Result({
       </p>
     );
   return (
-    <Loaded from={{ ...audited, data }} wait="Verifying the receipt …">
+    <Loaded from={{ ...audited, data, reported: undefined }} wait="Verifying the receipt …">
       {({ receipt, sections }) => (
         <>
           <p class="actions">

@@ -3,12 +3,14 @@ import { catchUpText } from '../../../node/api-schema/catch-up-text.ts';
 import type { BlockView } from '../../../node/client/http/http.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { count, visible } from '../../elements.ts';
+import { hasDefinition } from '../definitions.ts';
 import { clockText, figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { ask, node, useNetwork } from '../network.ts';
 import { Card, Page } from '../parts.tsx';
 import { BlockGrid } from './blocks.tsx';
+import { Calls, lastTransitions } from './calls.tsx';
 import { JobGrid } from './jobs.tsx';
 import { search } from './search.tsx';
 import { TableGrid } from './table.tsx';
@@ -27,6 +29,16 @@ export function OverviewPage() {
       ),
     true,
   );
+  const listed = tables.data ?? [];
+  const defined = useLoad(
+    `${listed.map(({ address, program }) => address + program).sort()}`,
+    async () => {
+      const found = await Promise.all(listed.map(hasDefinition));
+      return new Map(
+        listed.filter((_, at) => found[at]).map(({ address, name }) => [address, name]),
+      );
+    },
+  ).data;
   const jobs = useLoad('jobs', () => node.jobs({ limit: shownCount }), true);
   const notes = [
     reason?.meaning,
@@ -71,6 +83,14 @@ export function OverviewPage() {
       <Card title="Recent activity">
         <Activity blocks={blocks.toReversed()} />
       </Card>
+      {defined !== undefined && defined.size > 0 && (
+        <Calls
+          title="Recent calls"
+          list={() => lastTransitions([...defined.keys()], shownCount)}
+          limit={shownCount}
+          tableNames={defined}
+        />
+      )}
       <Card title="Tables" aside={<a href="#/tables">All tables</a>}>
         <Loaded from={tables}>{(data) => <TableGrid tables={data} />}</Loaded>
       </Card>

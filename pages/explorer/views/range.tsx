@@ -6,7 +6,7 @@ import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { Card, nameText, Page, Pager, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { RowGrid, rowCount } from './table.tsx';
+import { RowGrid, rowCount } from './rows.tsx';
 import { TableLink } from './table-link.tsx';
 
 type RangeProps = {

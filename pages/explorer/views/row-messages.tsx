@@ -7,7 +7,8 @@ import { Loaded, useLoad } from '../load.tsx';
 import { Account, Card, Grid, Time, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import type { AddressedMessage, RowMessages } from '../workers/row-messages.ts';
-import { fields, Message, Outcome, SignatureHint, senderOf } from './version.tsx';
+import { fields, Message, Outcome, SignatureHint } from './messages.tsx';
+import { senderOf } from './version.tsx';
 
 const texts = {
   limit: 'Earlier versions have not been searched yet.',

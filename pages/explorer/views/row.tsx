@@ -1,6 +1,5 @@
 /** The page of one row: its value, its history, the chain of its proof, and files to save. */
 import { useMemo, useState } from 'preact/hooks';
-import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { isRecord } from '../../../protocol/json.ts';
@@ -8,19 +7,10 @@ import { chainView } from '../../audit/chain.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import {
-  Card,
-  Download,
-  Grid,
-  Mount,
-  nameText,
-  oneLine,
-  Page,
-  Value,
-  Verified,
-} from '../parts.tsx';
+import { Card, Grid, Mount, nameText, oneLine, Page, Value, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import { columnsOf } from '../values.ts';
+import { FileLinks } from './file-links.tsx';
 import { History } from './history.tsx';
 import { TableLink, useTable } from './table-link.tsx';
 
@@ -46,41 +36,13 @@ function Field({ name, value }: { readonly name: string; readonly value: unknown
   );
 }
 
-function FileLinks({
-  what,
-  rowKey,
-  bytes,
-}: {
-  readonly what: string;
-  readonly rowKey: string;
-  readonly bytes: Uint8Array;
-}) {
-  const name = `${
-    rowKey
-      .replace(/[^a-z\d]+/gi, '-')
-      .replace(/^-/, '')
-      .slice(0, 60) || 'row'
-  }.${what}`;
-  const text = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
-  return (
-    <p class="actions">
-      <Download name={name} bytes={bytes}>
-        Save the {what}
-      </Download>
-      <a class="button" href={`${routes.auditPage.path}#${name}=${text}`}>
-        Open the {what} in the audit page
-      </a>
-    </p>
-  );
-}
-
 function Statement({ address, rowKey, at }: RowProps) {
   const made = useLoad('statement', (signal) =>
     perform('tables.js', 'statement', { table: address, key: rowKey, at }, { signal }),
   );
   return (
     <Loaded from={made} wait="Asking the validators to sign …">
-      {({ statement }) => <FileLinks what="statement" rowKey={rowKey} bytes={statement} />}
+      {({ statement }) => <FileLinks what="statement" subject={rowKey} bytes={statement} />}
     </Loaded>
   );
 }
@@ -170,7 +132,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                     </strong>
                   )}
                 </p>
-                <FileLinks what="proof" rowKey={rowKey} bytes={proof} />
+                <FileLinks what="proof" subject={rowKey} bytes={proof} />
               </Card>
             </div>
             <Mount nodes={chain} />

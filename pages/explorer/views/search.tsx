@@ -3,21 +3,46 @@ import { useEffect } from 'preact/hooks';
 import type { SearchResult } from '../../../node/api-schema/routes/explorer.ts';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { call } from '../../../node/client/http/json-request.ts';
+import { unhex } from '../../../protocol/bytes.ts';
+import { hasDefinition, outlineOf } from '../definitions.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { transport, useNetwork } from '../network.ts';
+import { ask, transport, useNetwork } from '../network.ts';
 import { Account, Card, Grid, Id, nameText, oneLine, Page } from '../parts.tsx';
 
 export const search = (text: string) =>
   call(transport, routes.search, { query: { text } }, undefined);
 
-function hrefOf({ kind, id, height, key }: SearchResult): string {
+/** For a collection, `key` is its name. */
+type Match = Omit<SearchResult, 'kind'> & { readonly kind: SearchResult['kind'] | 'collection' };
+
+/** As many as the node searches for a key. */
+const searchedTableCount = 16;
+
+/** Only a table's program knows its collections, so this page asks the programs. */
+async function collectionsNamed(text: string, signal: AbortSignal): Promise<readonly Match[]> {
+  const key = /^([a-z][a-z\d]{0,31}):$/i.exec(text)?.[1];
+  if (key === undefined) return [];
+  const found: Match[] = [];
+  for (const listed of (await search('')).data.slice(0, searchedTableCount)) {
+    signal.throwIfAborted();
+    const table = await ask.table(unhex(listed.id)!);
+    // Anyone can create a table whose program fails.
+    const outline = (await hasDefinition(table)) ? await outlineOf(table).catch(() => null) : null;
+    if (Object.hasOwn(outline?.indexes ?? {}, key))
+      found.push({ ...listed, kind: 'collection', key });
+  }
+  return found;
+}
+
+function hrefOf({ kind, id, height, key }: Match): string {
+  if (kind === 'collection') return links.collection(id, { collection: key! });
   if (kind === 'block') return links.block(height!);
   return kind === 'row' || kind === 'range' ? links[kind](id, key!) : links[kind](id);
 }
 
-function cellsOf(result: SearchResult) {
+function cellsOf(result: Match) {
   const { kind, id, height, name, owners = [], key } = result;
   const owned = owners.map((owner, at) => (
     <>
@@ -36,9 +61,9 @@ function cellsOf(result: SearchResult) {
       </a>,
       owned,
     ];
-  if (kind === 'row' || kind === 'range')
+  if (kind === 'row' || kind === 'range' || kind === 'collection')
     return [
-      kind === 'row' ? 'Row' : 'List of rows',
+      { row: 'Row', range: 'List of rows', collection: 'Collection' }[kind],
       <a href={href}>
         <bdi>{nameText(key!)}</bdi>
       </a>,
@@ -57,11 +82,15 @@ export function SearchPage({ text }: { readonly text: string }) {
   const named = useNetwork().names.filter(({ name }) =>
     name.toLowerCase().includes(text.toLowerCase()),
   );
-  const found = useLoad(text, async () => {
+  const found = useLoad(text, async (signal) => {
     const { data, isPartial } = await search(text);
     return {
       isPartial,
-      results: [...named.map(({ key }): SearchResult => ({ kind: 'account', id: key })), ...data],
+      results: [
+        ...named.map(({ key }): Match => ({ kind: 'account', id: key })),
+        ...(await collectionsNamed(text, signal)),
+        ...data,
+      ],
     };
   });
   const { results = [], isPartial } = found.data ?? {};

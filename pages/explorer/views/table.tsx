@@ -1,18 +1,19 @@
 /** The list of tables, and the page of one: its rows, its terms and its pending approvals. */
 import type { TableView } from '../../../node/api-schema/table-views.ts';
-import { batchText, howMany, stageText } from '../../../node/client/tables/text.ts';
+import { batchText, formatText, howMany, stageText } from '../../../node/client/tables/text.ts';
 import { controlText } from '../../../node/verifier/tables/control-text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
-import { isRecord } from '../../../protocol/json.ts';
+import { useHasDefinition, useOutline } from '../definitions.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
-import { Loaded, useLoad } from '../load.tsx';
+import { Loaded, type Loading, useLoad } from '../load.tsx';
 import { ask } from '../network.ts';
 import {
   Account,
   Accounts,
   Card,
+  Checked,
   Facts,
   Grid,
   Id,
@@ -20,21 +21,17 @@ import {
   oneLine,
   Page,
   Pager,
-  Text,
   Time,
-  Value,
-  Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { columnsOf } from '../values.ts';
+import type { TableTasks } from '../workers/tables.ts';
 import { ActionFacts, transactionsOf } from './blocks.tsx';
+import { Calls, lastTransitions } from './calls.tsx';
+import { Collections } from './collections.tsx';
+import { Operations } from './operations.tsx';
+import { RowGrid, RowLookup, rowCount } from './rows.tsx';
 import { useTable } from './table-link.tsx';
 import { VersionList } from './version.tsx';
-
-export const rowCount = 20;
-/** Further fields, and the rest of a long value, are on the page of the row. */
-const columnCountMax = 12;
-const cellLengthMax = 80;
 
 export function TableGrid({ tables }: { readonly tables: readonly TableView[] }) {
   const rows = tables.map(({ address, name, owner, control, rows, version }) => [
@@ -53,8 +50,8 @@ export function TableGrid({ tables }: { readonly tables: readonly TableView[] })
   return (
     <Grid
       label="tables"
-      columns={['Name', 'Rows', 'Version', 'Created by', 'Control']}
-      figures={['Rows', 'Version']}
+      columns={['Name', 'Stored rows', 'Version', 'Created by', 'Control']}
+      figures={['Stored rows', 'Version']}
       rows={rows}
       empty="There are no tables yet."
     />
@@ -79,47 +76,128 @@ export function TablesPage({ from }: { readonly from: string | undefined }) {
   );
 }
 
-export function RowGrid({
+const recentCallCount = 10;
+
+type ProvedTable = Awaited<ReturnType<TableTasks['table']>>;
+type TableTerms = Pick<TableView, 'writers' | 'program' | 'bytes'> & {
+  readonly owners: readonly string[];
+  readonly format: string;
+  readonly control?: Parameters<typeof controlText>[0] | undefined;
+  /** Only verified terms have these. */
+  readonly guarantee?: string;
+  readonly blockTimeMs?: number | undefined;
+};
+
+function StoredRows({
   address,
-  rows,
+  from,
+  view,
+  proved,
 }: {
   readonly address: string;
-  readonly rows: readonly (readonly [string, unknown])[];
+  readonly from: number;
+  readonly view: TableView | undefined;
+  readonly proved: Loading<ProvedTable | undefined>;
 }) {
-  const records = rows.map(
-    ([, value]) => new Map(Object.entries(isRecord(value) ? value : { value })),
-  );
-  const fields = columnsOf(records).slice(0, columnCountMax);
-  const figures = fields.filter((field) =>
-    records.every((record) => typeof (record.get(field) ?? 0) === 'number'),
-  );
-  const cells = rows.map(([key], at) => [
-    <a href={links.row(address, key)}>
-      <Text>{nameText(key)}</Text>
-    </a>,
-    ...fields.map((field) => <Value value={records[at]!.get(field)} lengthMax={cellLengthMax} />),
-  ]);
+  const latest = view?.version ?? 0;
+  const page = (start: number): string => `${links.table(address)}/from/${Math.max(0, start)}`;
   return (
-    <Grid
-      label="rows"
-      columns={['Key', ...fields.map(nameText)]}
-      figures={figures.map(nameText)}
-      rows={cells}
-      empty="There are no rows here."
+    <Checked title="Rows" from={proved}>
+      {(table) => (
+        <>
+          <RowLookup address={address} separator={view?.separator}>
+            {latest > table.version && (
+              <button type="button" onClick={proved.reload}>
+                Show version {figure(latest)}
+              </button>
+            )}
+          </RowLookup>
+          <RowGrid address={address} rows={table.rows} />
+          <Pager
+            earlier={from > 0 && ['Previous', page(from - rowCount)]}
+            later={from + rowCount < table.rowCount && ['Next', page(from + rowCount)]}
+          >
+            {table.rows.length > 0 &&
+              `${figure(from + 1)} to ${figure(from + table.rows.length)} of `}
+            {howMany(table.rowCount, 'row')} in version {figure(table.version)}
+          </Pager>
+        </>
+      )}
+    </Checked>
+  );
+}
+
+function Terms({ address, terms }: { readonly address: string; readonly terms: TableTerms }) {
+  const { owners, control, writers, program, guarantee, blockTimeMs } = terms;
+  return (
+    <Facts
+      of={{
+        Address: <Id id={address} />,
+        [owners.length > 1 ? 'Owners' : 'Owner']: <Accounts ids={owners} />,
+        Control: control
+          ? capitalized(controlText(control))
+          : 'The owner can edit, configure or delete the table',
+        Writers:
+          writers === null ? (
+            'anyone'
+          ) : writers.length === 0 ? (
+            'only the owners'
+          ) : (
+            <Accounts ids={writers} />
+          ),
+        Program: program === null ? 'none' : <Id id={program} />,
+        Format: <bdi>{oneLine(terms.format)}</bdi>,
+        Size: howMany(terms.bytes, 'byte'),
+        Guarantee: guarantee,
+        'As of': guarantee && <Time ms={blockTimeMs!} />,
+      }}
     />
   );
 }
 
-export function TablePage({ address, from }: { readonly address: string; readonly from: number }) {
-  const view = useTable(address, true);
-  const proved = useLoad(`${address} ${from}`, (signal) =>
-    perform('tables.js', 'table', { table: address, from, count: rowCount }, { signal }),
+function Definition({ table }: { readonly table: TableView }) {
+  const { address } = table;
+  const outline = useOutline(table);
+  const [collection] = Object.keys(outline.data?.indexes ?? {});
+  return (
+    <>
+      <Loaded from={outline} wait="Reading the definition …">
+        {(data) =>
+          collection !== undefined && (
+            <Collections table={table} outline={data} selection={{ collection }} isCounted />
+          )
+        }
+      </Loaded>
+      <Calls
+        title="Recent calls"
+        list={() => lastTransitions([address], recentCallCount)}
+        limit={recentCallCount}
+      />
+      {outline.data && <Operations address={address} operations={outline.data.operations} />}
+    </>
   );
-  const lookUp = (event: SubmitEvent): void => {
-    event.preventDefault();
-    const key = `${new FormData(event.target as HTMLFormElement).get('key')}`;
-    const separator = view.data?.separator;
-    location.hash = links[separator && key.endsWith(separator) ? 'range' : 'row'](address, key);
+}
+
+/** @param from - With it, even a table with a definition shows its rows as they are stored. */
+export function TablePage({
+  address,
+  from,
+}: {
+  readonly address: string;
+  readonly from: number | undefined;
+}) {
+  const view = useTable(address, true);
+  const hasDefinition = useHasDefinition(view);
+  const showsRows = from !== undefined || hasDefinition === false;
+  const proved = useLoad(`${address} ${from} ${hasDefinition}`, async (signal) => {
+    if (hasDefinition === undefined) return undefined;
+    const task = { table: address, from: from ?? 0, count: showsRows ? rowCount : 0 };
+    return perform('tables.js', 'table', task, { signal });
+  });
+  const reported = view.data && {
+    ...view.data,
+    owners: view.data.control?.owners ?? [view.data.owner],
+    format: formatText(view.data),
   };
   const {
     run,
@@ -129,82 +207,17 @@ export function TablePage({ address, from }: { readonly address: string; readonl
     version: latest = 0,
   } = view.data ?? {};
   const waiting = waitingOrders + queue.filter(({ order }) => !order).length;
+  const { staleWarning } = proved.data ?? {};
   return (
     <Page title={nameText((proved.data ?? view.data)?.name ?? address.slice(0, 12))} kind="Table">
-      <Loaded from={proved} wait="Verifying …">
-        {(table) => (
-          <>
-            <Card title="Rows" aside={<Verified />}>
-              {table.staleWarning && <p class="banner">{capitalized(table.staleWarning)}</p>}
-              <form class="inline" onSubmit={lookUp}>
-                <input
-                  name="key"
-                  type="search"
-                  aria-label="Key of a row"
-                  placeholder="Key of a row"
-                  required
-                  spellcheck={false}
-                  autocapitalize="off"
-                />
-                <button type="submit">Look up</button>
-                {latest > table.version && (
-                  <button type="button" onClick={proved.reload}>
-                    Show version {figure(latest)}
-                  </button>
-                )}
-              </form>
-              <RowGrid address={address} rows={table.rows} />
-              <Pager
-                earlier={
-                  from > 0 && [
-                    'Previous',
-                    `${links.table(address)}/from/${Math.max(0, from - rowCount)}`,
-                  ]
-                }
-                later={
-                  from + rowCount < table.rowCount && [
-                    'Next',
-                    `${links.table(address)}/from/${from + rowCount}`,
-                  ]
-                }
-              >
-                {table.rows.length > 0 &&
-                  `${figure(from + 1)} to ${figure(from + table.rows.length)} of `}
-                {howMany(table.rowCount, 'row')} in version {figure(table.version)}
-              </Pager>
-            </Card>
-            <Card title="Terms" aside={<Verified />}>
-              <Facts
-                of={{
-                  Address: <Id id={address} />,
-                  [table.owners.length > 1 ? 'Owners' : 'Owner']: <Accounts ids={table.owners} />,
-                  Control: table.control
-                    ? capitalized(controlText(table.control))
-                    : 'The owner can edit, configure or delete the table',
-                  Writers:
-                    table.writers === null ? (
-                      'anyone'
-                    ) : table.writers.length === 0 ? (
-                      'only the owners'
-                    ) : (
-                      <Accounts ids={table.writers} />
-                    ),
-                  Program: table.program === null ? 'none' : <Id id={table.program} />,
-                  Format: <bdi>{oneLine(table.format)}</bdi>,
-                  Size: howMany(table.bytes, 'byte'),
-                  ...(table.adversary === 'quorum'
-                    ? {
-                        Guarantee:
-                          'correct unless more than two thirds of the validators of some epoch collude; a third can fork its history',
-                      }
-                    : { 'Error probability': `at most 1e-${table.lossExponent}` }),
-                  'As of': <Time ms={table.blockTimeMs} />,
-                }}
-              />
-            </Card>
-          </>
-        )}
-      </Loaded>
+      {staleWarning && <p class="banner">{capitalized(staleWarning)}</p>}
+      {showsRows && (
+        <StoredRows address={address} from={from ?? 0} view={view.data} proved={proved} />
+      )}
+      {!showsRows && hasDefinition && <Definition table={view.data!} />}
+      <Checked<TableTerms> title="Terms" from={{ ...proved, reported }}>
+        {(terms) => <Terms address={address} terms={terms} />}
+      </Checked>
       {[...Map.groupBy(approvals, ({ id }) => id)].map(([id, given]) => (
         <Approval key={id} table={view.data!} given={given} />
       ))}
@@ -219,7 +232,7 @@ export function TablePage({ address, from }: { readonly address: string; readonl
             <a href={links.version(address, latest + 1)}>Watch its lanes</a>
           </p>
         )}
-        <VersionList address={address} from={undefined} limit={5} />
+        <VersionList address={address} from={undefined} limit={5} hasDefinition={hasDefinition} />
       </Card>
     </Page>
   );

@@ -5,7 +5,7 @@ import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
 import { batchText, endText, howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
-import { isRecord, parseJson } from '../../../protocol/json.ts';
+import { useHasDefinition } from '../definitions.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad, useRepeat } from '../load.tsx';
@@ -13,6 +13,7 @@ import { ask } from '../network.ts';
 import {
   Account,
   Card,
+  Checked,
   Facts,
   Grid,
   Id,
@@ -22,11 +23,12 @@ import {
   Pager,
   Text,
   Time,
-  Value,
   Verified,
 } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
-import { claimedRequest, shownOutcome } from '../values.ts';
+import { operationOf, shownOutcome } from '../values.ts';
+import { Calls } from './calls.tsx';
+import { fields, Message, Outcome, SignatureHint } from './messages.tsx';
 import { RunningSplit, VersionSplit } from './split.tsx';
 import { TableLink, useTable } from './table-link.tsx';
 
@@ -37,11 +39,17 @@ export const senderOf = ({ group, writer }: TransitionView) =>
   group ? 'a group of transactions' : <Account id={writer} />;
 
 /** A record has only the total of all rounds. @param sentCount - The messages of writers, if they are known. */
-function summaryOf(one: TransitionView, sentCount?: number): string {
+function summaryOf(one: TransitionView, hasDefinition = false, sentCount?: number): string {
   if (one.failure !== null) return oneLine(endText(one));
   if (one.conversion) return batchText(one);
   const refused = one.refused > 0 ? `, ${figure(one.refused)} refused` : '';
   if (one.edit) return `edit of ${howMany(one.messages, 'row')}${refused}`;
+  const operation = hasDefinition && one.each !== null ? operationOf(one.each) : null;
+  if (operation !== null) return `the bulk operation ${nameText(operation)}${refused}`;
+  // Only the lines of an import send further messages.
+  if (hasDefinition && one.round > 1 && one.each === null)
+    return `${one.group ? 'a group with ' : ''}an import${refused}`;
+  if (hasDefinition && one.group) return `${howMany(one.messages, 'call')}${refused}`;
   if (one.round <= 1) return `${howMany(one.messages, 'message')}${refused}`;
   return sentCount === undefined
     ? `${howMany(one.messages, 'message')} including those between rows${refused}`
@@ -52,10 +60,12 @@ export function VersionList({
   address,
   from,
   limit,
+  hasDefinition,
 }: {
   readonly address: string;
   readonly from: string | undefined;
   readonly limit?: number;
+  readonly hasDefinition: boolean | undefined;
 }) {
   const page = useLoad(
     `${address} ${from}`,
@@ -69,7 +79,7 @@ export function VersionList({
         <>
           <Grid
             label="versions"
-            columns={['Version', 'Time', 'Sent by', 'What happened']}
+            columns={['Version', 'Time', ...(hasDefinition ? [] : ['Sent by']), 'What happened']}
             rows={data.map((one) => [
               one.after ? (
                 <a href={links.version(address, one.after.version)}>{figure(one.after.version)}</a>
@@ -77,8 +87,8 @@ export function VersionList({
                 'none'
               ),
               <Time ms={one.timeMs} />,
-              senderOf(one),
-              summaryOf(one),
+              ...(hasDefinition ? [] : [senderOf(one)]),
+              summaryOf(one, hasDefinition),
             ])}
             empty="Nothing has been written yet."
           />
@@ -108,7 +118,9 @@ export function VersionsPage({
   readonly address: string;
   readonly from: string | undefined;
 }) {
-  const { retention, timeMs = 0 } = useTable(address).data ?? {};
+  const table = useTable(address);
+  const hasDefinition = useHasDefinition(table);
+  const { retention, timeMs = 0 } = table.data ?? {};
   return (
     <Page
       title="Versions"
@@ -119,7 +131,7 @@ export function VersionsPage({
       }
     >
       <Card title={from ? 'Earlier versions' : 'Latest versions'}>
-        <VersionList address={address} from={from} />
+        <VersionList address={address} from={from} hasDefinition={hasDefinition} />
         {retention && <p class="hint">{capitalized(retentionText(retention, timeMs))}.</p>}
       </Card>
     </Page>
@@ -136,7 +148,8 @@ export function VersionPage({
   const table = useTable(address, true);
   const latest = table.data?.version ?? 0;
   const isNext = table.data !== undefined && version === latest + 1;
-  const isAnswered = (table.data ?? table.error) !== undefined;
+  const hasDefinition = useHasDefinition(table);
+  const isAnswered = hasDefinition !== undefined;
   useRepeat(table, isNext);
   const previous = version - 1;
   return (
@@ -150,7 +163,9 @@ export function VersionPage({
     >
       {!isAnswered && <p class="hint waiting">Loading …</p>}
       {isNext && <RunningSplit table={table.data!} />}
-      {isAnswered && !isNext && <FinalVersion address={address} version={version} />}
+      {isAnswered && !isNext && (
+        <FinalVersion address={address} version={version} hasDefinition={hasDefinition} />
+      )}
       <Pager
         earlier={previous > 0 && ['Previous version', links.version(address, previous)]}
         later={version < latest && ['Next version', links.version(address, version + 1)]}
@@ -159,96 +174,96 @@ export function VersionPage({
   );
 }
 
-function FinalVersion({
-  address,
-  version,
-}: {
+type VersionProps = {
   readonly address: string;
   readonly version: number;
-}) {
-  const details = useLoad(`${address} ${version}`, (signal) =>
-    perform('tables.js', 'version', { table: address, version }, { signal }),
-  );
+  readonly hasDefinition: boolean;
+};
+
+function FinalVersion({ address, version, hasDefinition }: VersionProps) {
+  const details = useLoad<VersionDetails>(`${address} ${version}`, async (signal, report) => {
+    const filter = { version: `${version - 1}` };
+    // The list can have failed attempts too, and ends earlier than the journal.
+    const listed = await ask.transitions(unhex(address)!, { limit: 1 }, filter).catch(() => null);
+    const transition = listed?.data.find(({ after }) => after?.version === version);
+    if (transition) report({ version, transition, messages: [], changes: [], omitted: '' });
+    return perform('tables.js', 'version', { table: address, version }, { signal });
+  });
+  const { transition } = details.data ?? details.reported ?? {};
   return (
-    <Loaded from={details} wait="Running this version again, to verify it …">
-      {(data) => <Details address={address} details={data} />}
-    </Loaded>
+    <>
+      <Checked title="Summary" from={details}>
+        {(shown) => <Summary details={shown} hasDefinition={hasDefinition} />}
+      </Checked>
+      {hasDefinition && transition && (
+        <Calls
+          title="Calls"
+          list={async () => [{ table: address, transition }]}
+          limit={shownCount}
+          isOneVersion
+        />
+      )}
+      {details.data?.transition && (
+        <Details address={address} details={details.data} hasDefinition={hasDefinition} />
+      )}
+    </>
   );
 }
 
-/** A value with one field on each line. Fields that are the same in `other` are left out. */
-export function fields(text: string | null, other: string | null = null) {
-  if (text === null) return <span class="hint">no row</span>;
-  const [value, compared] = [text, other ?? 'null'].map(parseJson);
-  if (!isRecord(value) || Object.keys(value).length === 0)
-    return (
-      <div class="fields">
-        <Value value={value} />
-      </div>
-    );
-  const same = new Map(Object.entries(isRecord(compared) ? compared : {}));
-  const differing = Object.entries(value).filter(
-    ([name, one]) => JSON.stringify(one) !== JSON.stringify(same.get(name)),
-  );
+type DetailsProps = { readonly details: VersionDetails; readonly hasDefinition: boolean };
+
+function Summary({
+  details: { version, transition, messages, omitted },
+  hasDefinition,
+}: DetailsProps) {
+  if (transition === null)
+    return <p>{version ? 'The table was deleted.' : 'The table was created, without rows.'}</p>;
+  const sent = messages.filter(({ failure }) => failure === null);
+  const isCounted = omitted === null && transition.each === null;
+  const refusedRequestCount = sent.filter(
+    (one) => one.cause === null && shownOutcome(one).tone === 'failed',
+  ).length;
+  const { timeMs, endedHeight, program, after } = transition;
   return (
-    <div class="fields">
-      {differing.map(([name, one]) => (
-        <div key={name}>
-          <bdi class="hint">{nameText(name)}</bdi> <Value value={one} />
-        </div>
-      ))}
-    </div>
+    <>
+      <Facts
+        of={{
+          Time: <Time ms={timeMs} />,
+          'Sent by': hasDefinition && transition.group ? null : senderOf(transition),
+          'What happened': summaryOf(
+            transition,
+            hasDefinition,
+            isCounted ? sent.length : undefined,
+          ),
+          'Signed requests':
+            refusedRequestCount > 0 ? `${figure(refusedRequestCount)} refused or failed` : null,
+          Program: program && <Id id={program} />,
+          [hasDefinition ? 'Stored rows afterward' : 'Rows afterward']: figure(after!.rows),
+          'Final in block': <a href={links.block(endedHeight)}>{figure(endedHeight)}</a>,
+        }}
+      />
+      {omitted && (
+        <p class="banner">
+          Its {!hasDefinition && 'messages and '}changes are not shown: {oneLine(omitted)}. A mirror
+          of the table has them.
+        </p>
+      )}
+    </>
   );
 }
 
-export function Message({ text }: { readonly text: string }) {
-  const request = claimedRequest(text);
-  if (request === null) return fields(text);
-  return (
-    <div>
-      {fields(request.body)}
-      <details class="fields">
-        <summary class="hint">Signed request</summary>
-        <span class="hint">deadline</span> <Time ms={request.deadlineMs} />
-        {fields(JSON.stringify(Object(parseJson(text)).signed))}
-      </details>
-    </div>
-  );
-}
-
-export function Outcome({ of }: { readonly of: Parameters<typeof shownOutcome>[0] }) {
-  const { text, tone } = shownOutcome(of);
-  return <span class={`badge ${tone}`}>{oneLine(text)}</span>;
-}
-
-export function SignatureHint({
-  messages,
-}: {
-  readonly messages: readonly { readonly message: string }[];
-}) {
-  if (messages.every(({ message }) => claimedRequest(message) === null)) return null;
-  return (
-    <p class="hint">
-      This page does not check the signatures of requests; that is up to the table’s program. A
-      request’s outcome and signer are what the program replied.
-    </p>
-  );
+/** The library's rows, such as index entries, come after those of collections and counters. */
+function ownRowsFirst(changes: VersionDetails['changes']): VersionDetails['changes'] {
+  const rankOf = (key: string): number => Number(!/^[a-z][a-z\d]*:/i.test(key));
+  return changes.toSorted((a, b) => rankOf(a.key) - rankOf(b.key));
 }
 
 function Details({
   address,
   details: { version, transition, messages, changes, omitted },
-}: {
-  readonly address: string;
-  readonly details: VersionDetails;
-}) {
+  hasDefinition,
+}: DetailsProps & { readonly address: string }) {
   const [limit, setLimit] = useState(shownCount);
-  if (transition === null)
-    return (
-      <Card title="Summary" aside={<Verified />}>
-        <p>{version ? 'The table was deleted.' : 'The table was created, without rows.'}</p>
-      </Card>
-    );
   const row = (key: string) => (
     <a href={links.row(address, key, version)}>
       <Text>{nameText(key)}</Text>
@@ -266,36 +281,14 @@ function Details({
       </p>
     );
   const hasReplies = messages.some(({ entry }) => entry === 'transact');
-  const sent = messages.filter(({ failure }) => failure === null);
-  const isCounted = omitted === null && transition.each === null;
-  const refusedRequestCount = sent.filter(
-    (one) => one.cause === null && shownOutcome(one).tone === 'failed',
-  ).length;
-  const { timeMs, endedHeight, program, after } = transition;
+  // Only the messages of an import say which rows were refused, and why.
+  const showsMessages =
+    messages.length > 0 &&
+    (!hasDefinition || messages.some(({ entry, refusal }) => entry === 'step' && refusal !== null));
   return (
     <>
-      <Card title="Summary" aside={<Verified />}>
-        <Facts
-          of={{
-            Time: <Time ms={timeMs} />,
-            'Sent by': senderOf(transition),
-            'What happened': summaryOf(transition, isCounted ? sent.length : undefined),
-            'Signed requests':
-              refusedRequestCount > 0 ? `${figure(refusedRequestCount)} refused or failed` : null,
-            Program: program && <Id id={program} />,
-            'Rows afterward': figure(after!.rows),
-            'Final in block': <a href={links.block(endedHeight)}>{figure(endedHeight)}</a>,
-          }}
-        />
-        {omitted !== null && (
-          <p class="banner">
-            Its messages and changes are not shown: {oneLine(omitted)}. A mirror of the table has
-            them.
-          </p>
-        )}
-      </Card>
-      <VersionSplit address={address} number={transition.number} />
-      {messages.length > 0 && (
+      <VersionSplit address={address} number={transition!.number} />
+      {showsMessages && (
         <Card title="Messages" aside={<Verified />}>
           <Grid
             label="messages"
@@ -322,7 +315,7 @@ function Details({
             label="changed rows"
             isTall
             columns={['Key', 'Before', 'After']}
-            rows={changes
+            rows={(hasDefinition ? ownRowsFirst(changes) : changes)
               .slice(0, limit)
               .map(({ key, before, after }) => [
                 row(key),

@@ -3,15 +3,17 @@ import type { RunEvent } from '../../../node/client/jobs/generator.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { NodeAccess } from '../access.ts';
 
-/** Messages from a worker. The last one is never an `event`. */
+/** Messages from a worker. The last one is `done` or `failed`. A `reported` result is not verified yet. */
 export type TaskAnswer =
   | { readonly kind: 'event'; readonly event: RunEvent }
-  | { readonly kind: 'done'; readonly result: unknown }
+  | { readonly kind: 'reported' | 'done'; readonly result: unknown }
   | { readonly kind: 'failed'; readonly code: string | null; readonly message: string };
 
 type Tasks = Readonly<Record<string, (task: never, access: NodeAccess) => Promise<unknown>>>;
 
 export const post = (answer: TaskAnswer): void => postMessage(answer);
+
+export const report = (result: unknown): void => post({ kind: 'reported', result });
 
 export function serveTasks(tasks: Tasks): void {
   addEventListener(

@@ -7,22 +7,39 @@ import { versionDetails } from '../../../node/client/feed/one-version.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
 import { provedLanes, verifiedSplit } from '../../../node/client/split/job.ts';
 import { transitionSplit } from '../../../node/client/split/transition.ts';
+import { tableEndpoints } from '../../../node/client/tables/endpoints.ts';
+import { stateProofIn } from '../../../node/client/tables/read/many-rows.ts';
 import { provedRange } from '../../../node/client/tables/read/range.ts';
 import { openVersion, provedRow } from '../../../node/client/tables/read/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
+import { describeTable } from '../../../node/client/typed/bulk-calls.ts';
+import { networkAccess, openLatest } from '../../../node/client/typed/network.ts';
+import { confidenceSentences } from '../../../node/verifier/confidence.ts';
 import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { parseJson } from '../../../protocol/json.ts';
+import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import { headTerms } from '../../../protocol/receipt/table/audit.ts';
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
+import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
+import {
+  type CallName,
+  type ListedTransition,
+  provedCall,
+  reportedCalls,
+  verifyCalls,
+} from './calls.ts';
+import { type RowSelection, readCollections } from './collections.ts';
+import { type OperationTask, runOperation } from './operations.ts';
 import { type RowPosition, rowHistory } from './row-history.ts';
 import { rowMessages } from './row-messages.ts';
-import { serveTasks } from './serve.ts';
+import { report, serveTasks } from './serve.ts';
 
 type RowName = { readonly table: string; readonly key: string; readonly at: number | undefined };
 type HistoryName = Omit<RowName, 'at'> & { readonly from: RowPosition | undefined };
@@ -34,8 +51,16 @@ type RangeName = {
   readonly limit: number;
 };
 
-const sessionOf = (access: NodeAccess) =>
-  openSession({ node: clientOf(access), trust: access.trust ?? undefined });
+type CollectionsName = {
+  readonly table: string;
+  readonly counted: readonly string[];
+  readonly selection: RowSelection;
+  readonly limit: number;
+};
+type CallsName = { readonly transitions: readonly ListedTransition[]; readonly limit: number };
+
+const sessionOf = (access: NodeAccess, keys?: ReturnType<typeof devAccount>) =>
+  openSession({ node: clientOf(access), trust: access.trust ?? undefined, keys });
 
 const tasks = {
   /** The latest head, and some rows in the order of their pages. */
@@ -48,8 +73,9 @@ const tasks = {
     access: NodeAccess,
   ) => {
     const session = await sessionOf(access);
-    const { head, blockTimeMs, staleWarning } = await provedRow(session, unhex(table)!, '-');
-    const { pages, page } = await openVersion(session, unhex(table)!, head);
+    const { head, proof, blockTimeMs, staleWarning } = await provedRow(session, unhex(table)!, '-');
+    const opened = count > 0 ? await openVersion(session, unhex(table)!, head) : null;
+    const pages = opened?.pages ?? [];
     const rows: (readonly [key: string, value: unknown])[] = [];
     for (
       let index = 0, skipped = from;
@@ -57,17 +83,18 @@ const tasks = {
       skipped -= pages[index++]!.rows
     ) {
       if (skipped >= pages[index]!.rows) continue;
-      const lines = linesOfBytes(await page(index))
+      const lines = linesOfBytes(await opened!.page(index))
         .slice(Math.max(0, skipped))
         .slice(0, count - rows.length);
       rows.push(...lines.map((line) => parseJson(line) as [string, unknown]));
     }
-    const { name, version, control, lossExponent, adversary } = head;
+    const { name, version, control } = head;
+    const history = stateProofCodec.decode(stateProofIn(proof));
+    const terms = { ...headTerms(head, history.version), subject: 'each version' };
     return {
       name,
       version,
-      lossExponent,
-      adversary,
+      guarantee: confidenceSentences({ kind: 'state', terms }, history).join(' '),
       format: formatText({ ...head, tableFormat: head.format }),
       rowCount: head.rows,
       bytes: head.bytes,
@@ -79,6 +106,33 @@ const tasks = {
       staleWarning,
       rows,
     };
+  },
+  describe: async (table: string, access: NodeAccess) =>
+    describeTable(await networkAccess(await sessionOf(access), unhex(table)!)),
+  collections: async (
+    { table, counted, selection, limit }: CollectionsName,
+    access: NodeAccess,
+  ) => {
+    const opened = await openLatest(await sessionOf(access), unhex(table)!, {});
+    const { version, rowCount: storedCount } = opened;
+    return { version, storedCount, ...(await readCollections(opened, counted, selection, limit)) };
+  },
+  calls: async ({ transitions, limit }: CallsName, access: NodeAccess) => {
+    const { list, read } = await reportedCalls(
+      tableEndpoints(clientOf(access)),
+      transitions,
+      limit,
+    );
+    report(list);
+    await verifyCalls(await sessionOf(access), read);
+    return list;
+  },
+  call: async (name: CallName, access: NodeAccess) =>
+    provedCall(await sessionOf(access), name, report),
+  /** Any end user can sign a call, so the first account sends those. */
+  operation: async (task: OperationTask, access: NodeAccess) => {
+    const keys = devAccount(task.kind === 'signed' ? 0 : task.account);
+    return runOperation(await sessionOf(access, keys), task);
   },
   row: async ({ table, key, at }: RowName, access: NodeAccess) => {
     const trace: ProofTrace = [];

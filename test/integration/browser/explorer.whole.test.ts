@@ -325,8 +325,10 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
       });
       await open(hash);
       await page.reload();
-      await page.locator('main .failure').waitFor();
+      await page.locator('main .failure').first().waitFor();
       expect(await shown()).not.toMatch(/Verified|9500/);
+      // A script that does not load proves nothing about the node's data.
+      expect((await shown()).includes('answer is false')).toBe(text.startsWith('"'));
       await browser.context.unrouteAll({ behavior: 'ignoreErrors' });
     }
     expect(complaints.splice(0).join()).toContain('integrity');
