@@ -90,13 +90,38 @@ export function singleRowOf(
   return isOneRow ? report.proved!.rows[0]! : null;
 }
 
-/** The holder of a row rarely has the table's program, but can find out who should own the table. */
-function forHolder(fact: Fact): Fact {
-  const { name, text, details = [] } = fact;
-  if (name === 'program' && fact.give !== undefined) return { ...fact, doubtful: false };
-  if (name !== 'owner' || !/^[\da-f]{64}$/.test(text)) return fact;
-  const advice = 'anyone can create a table with this name, so check this key with its operator';
-  return { ...fact, doubtful: true, details: [advice, ...details] };
+const ownerAdvice = 'anyone can create a table with this name, so check this key with its operator';
+
+/**
+ * The verdict about a row has the two caveats that matter most: its age and its owner. The others are folded,
+ * unless the verifier has found a reason for doubt. The holder of a row rarely has the table's program.
+ */
+function forHolder(fact: Fact): {
+  readonly shown: Fact | null;
+  readonly folded: readonly string[];
+} {
+  const { name, text, details = [], doubtful = false, give } = fact;
+  if (name === 'program' && give !== undefined)
+    return { shown: null, folded: [briefText(fact, null), ...details] };
+  if (name === 'control') return { shown: fact, folded: [] };
+  const isUnnamedOwner = name === 'owner' && /^[\da-f]{64}$/.test(text);
+  const [kept, folded] = doubtful ? [details, []] : [[], details];
+  return {
+    shown: { ...fact, details: kept, doubtful: doubtful || isUnnamedOwner },
+    folded: isUnnamedOwner ? [ownerAdvice, ...folded] : folded,
+  };
+}
+
+function caveatsView(facts: readonly Fact[], summary: string): HTMLElement | null {
+  const lines = facts.flatMap((fact) =>
+    forHolder(fact)
+      .folded.filter((one) => !isIdentifier(one) && !summary.toLowerCase().includes(one))
+      .map((one) =>
+        element('div', { className: 'hint' }, visible(`${capitalized(fact.name)}: ${one}`)),
+      ),
+  );
+  if (lines.length === 0) return null;
+  return element('details', {}, element('summary', {}, 'More caveats'), ...lines);
 }
 
 /** @param howToGive - Tells the reader how to supply a copy; null if that would not help. */
@@ -113,7 +138,7 @@ export function factsView(
   );
   const cells = facts
     .filter((fact) => !isRoutine(fact))
-    .map((fact) => (isOneRow ? forHolder(fact) : fact))
+    .flatMap((fact) => (isOneRow ? (forHolder(fact).shown ?? []) : fact))
     .map((fact) => ({ ...fact, text: briefText(fact, job), whole: fact.text }))
     .flatMap(({ name, text, whole, details = [], lines, doubtful, give }) => [
       element('dt', {}, capitalized(name)),
@@ -144,6 +169,7 @@ export function factsView(
     title,
     element('dl', {}, ...cells),
     job && sourceView(job),
+    isOneRow ? caveatsView(facts, report.summary ?? '') : null,
     identifiersView(facts, job),
   );
   view.className = 'question';
