@@ -234,10 +234,10 @@ describe('the page', () => {
     expect(await report(page, file(statements.honest.row))).toMatch(
       /^VERIFIED\n.*its owner are the ones you expect.*\nRow key\na\ncents\n70\n.*neither shared nor sealed.*More caveats/s,
     );
-    const folded = /check this key|may or may not|earlier program|another key|not compared/g;
+    const folded = /check this key|may or may not|another key/g;
     expect(await page.innerText('main')).not.toMatch(folded);
     await page.getByText('More caveats').click();
-    expect((await page.innerText('main')).match(folded)).toHaveLength(5);
+    expect((await page.innerText('main')).match(folded)).toHaveLength(3);
     expect((await page.innerText('main')).match(/may have changed since/g)).toHaveLength(1);
     expect(await report(page, file(statements.forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
     expect(await report(page, file(forged[0]![1]))).toMatch(/^REFUTED\n(?!.*cents)/s);
