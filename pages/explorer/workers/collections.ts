@@ -120,6 +120,7 @@ async function indexedRows(
   const functions = {
     ...(by.includes('group') && { group: () => '' }),
     ...(by.includes('sort') && { sort: () => '' }),
+    ...(by.includes('unique') && { unique: true }),
   };
   if (functions.group && group === undefined) return { rows: [], next: null };
   const listed: ListedCollection = {
