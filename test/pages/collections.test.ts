@@ -6,6 +6,7 @@ import {
   readCollections,
   scanLimits,
 } from '../../pages/explorer/workers/collections.ts';
+import { checkedOutline } from '../../pages/explorer/workers/operations.ts';
 import { grains } from '../../protocol/table/trie/view.ts';
 import { itemsScene } from '../support/definition/scene.ts';
 
@@ -92,4 +93,11 @@ describe('a large table', async () => {
     expect(await page({ collection: 'counters' })).toMatchObject({ next: expect.any(String) });
     expect(await keysOf({ collection: 'counters' })).toEqual(['counters:all']);
   });
+});
+
+test('a program that only poses as a definition is rejected', () => {
+  const outline = { operations: { pay: 'transaction' }, indexes: { accounts: [] } } as const;
+  expect(checkedOutline(outline)).toBe(outline);
+  for (const other of [null, { ...outline, indexes: { accounts: 7 } }])
+    expect(() => checkedOutline(other as never)).toThrow('does not describe a definition');
 });

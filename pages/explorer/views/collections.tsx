@@ -172,6 +172,7 @@ function Rows({ address, selection, page, version }: RowsProps & { readonly vers
       <RowGrid
         address={address}
         rows={rows.map(({ key, value }) => [key, value])}
+        empty={next === null ? undefined : 'This part of the table has no row of the collection.'}
         idOf={(key) => valueText(idOfKey(collection, key) ?? key)}
       />
       <Pager

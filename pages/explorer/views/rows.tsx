@@ -15,11 +15,13 @@ export function RowGrid({
   address,
   rows,
   idOf,
+  empty = 'There are no rows here.',
 }: {
   readonly address: string;
   readonly rows: readonly (readonly [string, unknown])[];
   /** For the rows of a collection, which are shown by their ids. */
   readonly idOf?: (key: string) => string;
+  readonly empty?: string | undefined;
 }) {
   const records = rows.map(
     ([, value]) => new Map(Object.entries(isRecord(value) ? value : { value })),
@@ -40,7 +42,7 @@ export function RowGrid({
       columns={[idOf ? 'Id' : 'Key', ...fields.map(nameText)]}
       figures={figures.map(nameText)}
       rows={cells}
-      empty="There are no rows here."
+      empty={empty}
     />
   );
 }

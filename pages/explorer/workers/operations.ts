@@ -1,4 +1,5 @@
 /** Runs an operation of a definition for the reader: a query on any network, and a call on a development network. */
+import * as z from 'zod';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import { importRows, runBulkOperation } from '../../../node/client/typed/bulk-calls.ts';
 import {
@@ -9,10 +10,22 @@ import {
 } from '../../../node/client/typed/calls.ts';
 import { networkAccess } from '../../../node/client/typed/network.ts';
 import { askProgram } from '../../../node/client/typed/reads.ts';
+import type { DefinitionOutline } from '../../../node/definition/program.ts';
 import type { OperationKind } from '../../../node/definition/types.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
+
+const outlineSchema = z.looseObject({
+  operations: z.record(z.string(), z.string()),
+  indexes: z.record(z.string(), z.array(z.string())),
+});
+
+/** Anyone can give a program the mark of a definition. @throws TableError TABLE_NO_DEFINITION */
+export function checkedOutline(outline: DefinitionOutline): DefinitionOutline {
+  if (outlineSchema.safeParse(outline).success) return outline;
+  throw new TableError('TABLE_NO_DEFINITION', 'the table’s program does not describe a definition');
+}
 
 /** `account` is the number of the development account that sends a call, or that signs a signed one. */
 export type OperationTask = {

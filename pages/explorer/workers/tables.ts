@@ -36,7 +36,7 @@ import {
   verifyCalls,
 } from './calls.ts';
 import { type RowSelection, readCollections } from './collections.ts';
-import { type OperationTask, runOperation } from './operations.ts';
+import { checkedOutline, type OperationTask, runOperation } from './operations.ts';
 import { type RowPosition, rowHistory } from './row-history.ts';
 import { rowMessages } from './row-messages.ts';
 import { report, serveTasks } from './serve.ts';
@@ -108,7 +108,9 @@ const tasks = {
     };
   },
   describe: async (table: string, access: NodeAccess) =>
-    describeTable(await networkAccess(await sessionOf(access), unhex(table)!)),
+    checkedOutline(
+      await describeTable(await networkAccess(await sessionOf(access), unhex(table)!)),
+    ),
   collections: async (
     { table, counted, selection, limit }: CollectionsName,
     access: NodeAccess,

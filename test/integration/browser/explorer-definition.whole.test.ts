@@ -18,6 +18,12 @@ import { until } from '../../support/until.ts';
 const slow = { timeout: 100_000 };
 const markup = '<img src=x>/%\u202e';
 
+const servesPage = (url: string) =>
+  until(
+    'the page is built',
+    async () => (await fetch(url, { headers: { accept: 'text/html' } })).ok,
+  );
+
 // It needs Debian's chromium.
 describe.skipIf(chromiumPath === null)('a table with a definition', () => {
   const complaints: string[] = [];
@@ -68,10 +74,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
       shop.pay.attempt({ from: 'jonas', to: 'ama', cents: 99_999 }),
     ]);
     await shop.$close();
-    await until(
-      'the page is built',
-      async () => (await fetch(network.url, { headers: { accept: 'text/html' } })).ok,
-    );
+    await servesPage(network.url);
     browser = await startChromium(chromiumPath!);
     page = await browser.context.newPage();
     page.setDefaultTimeout(slow.timeout);
@@ -193,8 +196,9 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
   });
 
   test('a reader who may not write gets only the queries', async () => {
-    await replace(/\/status/, '"protocol":', '"readOnly":true,"protocol":');
-    await page.reload();
+    const { url } = await network.serve({ token: 't'.repeat(32), openToRead: true });
+    await servesPage(url);
+    await page.goto(`${url}/${links.table(address)}`);
     await shows('Run a query', /balance/);
     expect(await card('Run a query').getByRole('option').count()).toBe(1);
   });
