@@ -7,7 +7,7 @@
  */
 import { checkFields, demand, isRecord } from './checks.ts';
 import { type StoredValues, sorted } from './stored.ts';
-import type { CollectionMove, DataDeclaration, Migration, OldRow, RowChange } from './types.ts';
+import type { CollectionMove, DataDeclaration, Migration, OldRow, RowMigration } from './types.ts';
 
 type Refusing = (text: string) => never;
 
@@ -48,8 +48,8 @@ function checkMove({ rows, counters = {} }: DataDeclaration, move: CollectionMov
   demand(when === undefined || typeof when === 'function', '"when" is a function of a row');
 }
 
-function checkChange({ rows, settings }: DataDeclaration, change: RowChange): void {
-  const { over, ...how } = change as RowChange & Record<string, unknown>;
+function checkChange({ rows, settings }: DataDeclaration, change: RowMigration): void {
+  const { over, ...how } = change as RowMigration & Record<string, unknown>;
   const isKnown = over === 'settings' ? settings !== undefined : Object.hasOwn(rows, over);
   demand(isKnown, `a migration needs "over" with a current collection, but has "${over}"`);
   const areAll = (values: unknown, type: string): boolean =>
@@ -105,7 +105,7 @@ function renamed(row: OldRow, names: Readonly<Record<string, string>>): unknown 
 }
 
 /** `run` gets a copy of the row, which it may change. */
-function stepOf(change: RowChange): Omit<RowStep, 'number'> {
+function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
   if ('run' in change) return change;
   const hasAny = (names: readonly string[]) => (row: unknown) =>
     isRecord(row) && names.some((name) => Object.hasOwn(row, name));

@@ -54,7 +54,7 @@ export type CollectionDeclaration<
 export type OldRow = any;
 
 /** Changes the old rows of a collection, or the settings. */
-export type RowChange = { readonly over: string } & (
+export type RowMigration = { readonly over: string } & (
   | { readonly rename: Readonly<Record<string, string>> }
   | { readonly remove: readonly string[] }
   | { readonly fill: Readonly<Record<string, (row: OldRow, id: OldRow) => unknown>> }
@@ -72,7 +72,7 @@ export type CollectionMove = {
   readonly when?: (row: OldRow) => boolean;
 };
 
-export type Migration = RowChange | CollectionMove;
+export type Migration = RowMigration | CollectionMove;
 
 export type StreamDeclaration = { readonly schema: StandardSchema; readonly lifetimeMs: number };
 

@@ -1,7 +1,7 @@
 /** Says what a deployment will do, and why it would be refused. */
 import { counted, plainText } from '../../base/text.ts';
 import type { DefinitionOutline } from '../../definition/program.ts';
-import type { Danger, Survey } from './survey.ts';
+import type { Danger, RowSurvey } from './survey.ts';
 
 /** The texts can contain a user's keys, and are not yet safe for a terminal. */
 export type DeploymentPlan = {
@@ -73,7 +73,7 @@ function outlineSteps(before: DefinitionOutline, after: DefinitionOutline): stri
 export function planOf(
   before: DefinitionOutline,
   after: DefinitionOutline,
-  survey: Survey,
+  survey: RowSurvey,
 ): DeploymentPlan {
   const migrations = (after.migrations ?? []).flatMap(({ text }, number) => {
     const rows = survey.migrated[number];

@@ -27,7 +27,7 @@ export type Danger = {
   rows: number;
 };
 
-export type Survey = {
+export type RowSurvey = {
   readonly dangers: Map<string, Danger>;
   /** How many rows each migration changes, by its number. */
   readonly migrated: number[];
@@ -72,13 +72,18 @@ const shareOf = (id: string, count: number): number =>
 
 const nameOf = (key: string): string => key.slice(0, key.indexOf(':'));
 
-function addDanger({ dangers }: Survey, kind: DangerKind, subject: string, example: string): void {
+function addDanger(
+  { dangers }: RowSurvey,
+  kind: DangerKind,
+  subject: string,
+  example: string,
+): void {
   const name = `${kind} ${subject}`;
   if (dangers.has(name)) dangers.get(name)!.rows++;
   else if (dangers.size < dangerCountMax) dangers.set(name, { kind, subject, example, rows: 1 });
 }
 
-function addFindings(survey: Survey, share: ShareRows, key: string, found: RowFindings): void {
+function addFindings(survey: RowSurvey, share: ShareRows, key: string, found: RowFindings): void {
   const { migrations = [], to = key, entries = [], id, unknownField, incomplete = [] } = found;
   const name = key === settingsKey ? 'settings' : nameOf(to);
   if (found.isStranded) addDanger(survey, 'stranded', name, key);
@@ -103,7 +108,7 @@ function addFindings(survey: Survey, share: ShareRows, key: string, found: RowFi
   }
 }
 
-function compareEntries(survey: Survey, share: ShareRows, { indexes }: DefinitionOutline): void {
+function compareEntries(survey: RowSurvey, share: ShareRows, { indexes }: DefinitionOutline): void {
   const { wanted, stored, repairs } = share;
   const addWrong = (entry: string, key: string): void => {
     repairs.add(key);
@@ -135,14 +140,14 @@ export async function surveyRows(
   version: OpenedVersion,
   program: SurveyedProgram,
   options: SurveyOptions = {},
-): Promise<Survey> {
+): Promise<RowSurvey> {
   const { rowCountMax = Number.POSITIVE_INFINITY, rowsPerShare = rowsPerShareDefault } = options;
   const { outline, canInspect, sandbox } = program;
   const sources = new Set(outline.migrations?.flatMap(({ from }) => from ?? []));
   const isCollection = (name: string): boolean => Object.hasOwn(outline.indexes, name);
   const isWhole = version.rowCount <= rowCountMax;
   const shareCount = isWhole ? Math.max(1, Math.ceil(version.rowCount / rowsPerShare)) : 1;
-  const survey: Survey = {
+  const survey: RowSurvey = {
     dangers: new Map(),
     migrated: [],
     indexes: new Map(),

@@ -125,7 +125,7 @@ test.each<[string, () => unknown]>([
   ['reserved', () => defineData({ rows: { settings: collection(v.any()) } })],
   ['Standard Schema', () => defineData({ rows: { a: collection({} as never) } })],
   [
-    '{ group, sort }',
+    '{ group, sort, unique }',
     () => defineData({ rows: { a: collection(v.any(), { by: String as never }) } }),
   ],
   ['built in', () => defineData({ rows: {}, refusals: ['may-have-run'] })],
