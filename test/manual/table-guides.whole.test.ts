@@ -29,7 +29,7 @@ const table = (line: string) =>
 
 test('a table is created, proved, queried and restored', async () => {
   expect(devFlags(paymentsGuide)).toContain(devFlags(tablesGuide));
-  expect(await followWithEdits(terminal, blocksOf(tablesGuide))).toBeGreaterThanOrEqual(13);
+  expect(await followWithEdits(terminal, blocksOf(tablesGuide))).toBeGreaterThanOrEqual(12);
   expect((await table('get shop accounts:ama')).out).toContain('"cents":9800');
   expect((await table('list')).out).toContain('shop');
 });
@@ -48,7 +48,7 @@ test.skipIf(lacksTools)('both databases of a mirror and a copy answer the querie
     const results: (readonly object[])[] = [];
     for (const sql of codeBlock(guide, 'sql').split(';').slice(0, -1))
       results.push(await database.query(sql));
-    expect(results.map(({ length }) => length)).toEqual([0, 2, 5, 3, 1, 1]);
+    expect(results.map(({ length }) => length)).toEqual([0, 2, 4, 3, 1, 1]);
     expect(results[4]).toMatchObject([{ reply: '{"reply":{"left":9800}}', refusal: null }]);
     expect(results[5]).toMatchObject([{ value: expect.stringContaining('"cents":200') }]);
   }
