@@ -12,7 +12,7 @@ export type RecordedRead = {
   readonly outcome:
     | { readonly value: unknown; readonly error: null }
     | { readonly value: undefined; readonly error: TableError };
-  /** Equal outcomes have equal texts. */
+  /** The outcome as JSON, for comparing it with the last one. */
   readonly text: string;
   readonly spans: readonly WatchedSpan[];
   readonly programId: OpenedVersion['programId'];
