@@ -93,6 +93,16 @@ type OperationMethod<O extends TableOperation, T extends TableDefinition> = O ex
       RefusalOf<T>
     >[O['kind']];
 
+/** A union instead of overloads, because `useLive` would see only the last overload. */
+type WatchedListArguments<C extends CollectionDeclaration> =
+  | {
+      [Name in keyof C['indexes']]: [
+        index: Name,
+        ...options: ListArguments<C['indexes'][Name], LiveOptions>,
+      ];
+    }[keyof C['indexes']]
+  | (unknown extends WithIdParts<C, true> ? never : [options: PrefixOptions<C> & LiveOptions]);
+
 type CollectionClient<
   C extends CollectionDeclaration,
   Row = SchemaOutput<C['schema']>,
@@ -113,14 +123,9 @@ type CollectionClient<
   /** Yields the row or null, and then each change. */
   readonly watch: (id: Id, options?: LiveOptions) => AsyncIterable<LiveAnswer<Row | null>>;
   /** Yields one page of a list, and then each change. */
-  readonly watchList: (<Name extends keyof C['indexes'] & string>(
-    index: Name,
-    ...options: ListArguments<C['indexes'][Name], LiveOptions>
-  ) => AsyncIterable<LiveAnswer<IndexPage<Row, Id>>>) &
-    WithIdParts<
-      C,
-      (options: PrefixOptions<C> & LiveOptions) => AsyncIterable<LiveAnswer<IndexPage<Row, Id>>>
-    >;
+  readonly watchList: (
+    ...given: WatchedListArguments<C>
+  ) => AsyncIterable<LiveAnswer<IndexPage<Row, Id>>>;
   /** A file for `anwansi verify` that shows the ids of all rows in a group, and that there are no others. */
   readonly proveGroup: (index: keyof C['indexes'], group: IndexGroup) => Promise<Uint8Array>;
   /** The row's key in the table. */

@@ -1,9 +1,11 @@
 // Goal: the hooks show only answers for their current arguments, end their watchers, and track calls.
 // Method: React renders a component without elements in StrictMode, on a table in memory.
 import { skip, useCall, useLive } from 'anwansi/hooks';
+import { collection, defineData, defineTable } from 'anwansi/table';
 import { memoryTable } from 'anwansi/table/test';
 import { act, createElement, StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
+import * as v from 'valibot';
 import { expect, expectTypeOf, test } from 'vitest';
 import { immediate } from '../../../node/base/async.ts';
 import definition from '../../support/definition/watched.ts';
@@ -108,6 +110,26 @@ test('useLive recovers from a refusal, reports a mistake, and marks the answer o
   expect(view.now().balance).toMatchObject({ value: 3, error: null, isStale: false });
   await settled(shop.$close);
   expect(view.now().balance).toMatchObject({ value: 3, isStale: true });
+  await view.unmount();
+});
+
+test('useLive takes ids with parts, and both kinds of list', async () => {
+  const lines = collection(v.number(), { all: {} }, { idParts: ['string', 'number'] });
+  const data = defineData({ rows: { lines } });
+  const add = data.transaction(v.string(), ({ db }, order) => db.lines.set([order, 1], 7));
+  const shop = await memoryTable(defineTable(data, { add }), { program: null });
+  const { watch, watchList } = shop.$rows.lines;
+  const use = () => [
+    useLive(watch, ['a', 1]).value,
+    useLive(watchList, { prefix: ['a'] }).value?.rows.length,
+    useLive(watchList, 'all').value?.rows.length,
+    // @ts-expect-error There is no such index.
+    useLive(watchList, 'none').value,
+  ];
+  const view = await mount(use, null);
+  expect(view.now()).toEqual([null, 0, 0, undefined]);
+  for (const order of ['a', 'b']) await settled(() => shop.add(order));
+  expect(view.now()).toEqual([7, 1, 2, undefined]);
   await view.unmount();
 });
 
