@@ -30,7 +30,7 @@ async function tableOf(itemCount: number) {
   };
   const page = (selection: RowSelection, counted: readonly string[] = [], limit = 20) => {
     read.rows = 0;
-    return readCollections({ ...opened, open }, counted, selection, limit);
+    return readCollections({ ...opened, open }, { counted, selection, limit });
   };
   const keysOf = async (selection: RowSelection, limit = 20): Promise<string[]> => {
     const keys: string[] = [];
@@ -43,14 +43,14 @@ async function tableOf(itemCount: number) {
     }
     return keys;
   };
-  return { page, keysOf, read, rowCount: opened.rowCount };
+  return { opened, page, keysOf, read, rowCount: opened.rowCount };
 }
 
 const names = ['items', 'firms', 'counters'];
 const itemKeys = (count: number) => Array.from({ length: count }, (_, at) => `items:item ${at}`);
 
 describe('a small table', async () => {
-  const { page, keysOf } = await tableOf(45);
+  const { opened, page, keysOf } = await tableOf(45);
 
   test('has exact counts', async () => {
     expect(await page({ collection: 'items' }, names)).toMatchObject({
@@ -69,6 +69,12 @@ describe('a small table', async () => {
     );
     expect(await keysOf({ collection: 'items', index: 'bySign', group: 'true' })).toHaveLength(44);
     expect(await keysOf({ collection: 'firms' })).toEqual([]);
+  });
+
+  test('says whether a former collection still has rows', async () => {
+    const task = { counted: [], selection: { collection: 'firms' }, limit: 1 };
+    expect((await readCollections(opened, { ...task, sources: ['items'] })).isMoving).toBe(true);
+    expect((await readCollections(opened, { ...task, sources: ['gone'] })).isMoving).toBe(false);
   });
 
   test('refuses an index that has not been built', async () => {

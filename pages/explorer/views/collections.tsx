@@ -2,8 +2,8 @@
 import type { TableView } from '../../../node/api-schema/table-views.ts';
 import { valueText } from '../../../node/base/text.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
-import { idOfKey } from '../../../node/definition/keys.ts';
 import type { DefinitionOutline } from '../../../node/definition/program.ts';
+import { idRules } from '../../../node/definition/row-ids.ts';
 import { useOutline } from '../definitions.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
@@ -35,7 +35,15 @@ export function Collections({ table, outline, selection, isCounted = false }: Co
   const { collection } = selection;
   const counted = isCounted ? Object.keys(outline.indexes) : [];
   const limit = isCounted ? previewRowCount : rowCount;
-  const task = { table: address, counted, selection, limit };
+  const idParts = new Map(Object.entries(outline.idParts ?? {})).get(collection);
+  const sources = (outline.migrations ?? []).flatMap(({ from }) => from ?? []);
+  const task = { table: address, counted, selection, idParts, sources, limit };
+  const ids = idRules(collection, idParts);
+  // An owner's edit can store a key that belongs to no id.
+  const idOf = (key: string): string => {
+    const text = ids.textOfKey(key);
+    return text === null ? key : valueText(ids.idOf(text));
+  };
   const read = useLoad(JSON.stringify(task), (signal) =>
     perform('tables.js', 'collections', task, { signal }),
   );
@@ -58,6 +66,12 @@ export function Collections({ table, outline, selection, isCounted = false }: Co
   ]);
   return (
     <>
+      {read.data?.isMoving && (
+        <p class="banner">
+          A deployment has not finished moving rows between collections, so counts and lists can be
+          incomplete.
+        </p>
+      )}
       {isCounted && (
         <Card
           title="Collections"
@@ -93,7 +107,13 @@ export function Collections({ table, outline, selection, isCounted = false }: Co
                 )}
               </RowLookup>
             </div>
-            <Rows address={address} selection={selection} page={page} version={version} />
+            <Rows
+              address={address}
+              selection={selection}
+              page={page}
+              version={version}
+              idOf={idOf}
+            />
           </>
         )}
       </Checked>
@@ -160,7 +180,13 @@ const orderTexts: Readonly<Record<CollectionRows['order'], string>> = {
   stored: 'in the order in which they are stored, because the table is too large to sort here',
 };
 
-function Rows({ address, selection, page, version }: RowsProps & { readonly version: number }) {
+function Rows({
+  address,
+  selection,
+  page,
+  version,
+  idOf,
+}: RowsProps & { readonly version: number; readonly idOf: (key: string) => string }) {
   const { collection, group, after } = selection;
   const { rows, next, index, order, hasGroups } = page;
   if (hasGroups && group === undefined)
@@ -173,7 +199,7 @@ function Rows({ address, selection, page, version }: RowsProps & { readonly vers
         address={address}
         rows={rows.map(({ key, value }) => [key, value])}
         empty={next === null ? undefined : 'This part of the table has no row of the collection.'}
-        idOf={(key) => valueText(idOfKey(collection, key) ?? key)}
+        idOf={idOf}
       />
       <Pager
         earlier={after !== undefined && ['First', from()]}

@@ -10,6 +10,7 @@ import { answerReads, readRows } from '../../../node/client/typed/reads.ts';
 import type { IndexState } from '../../../node/definition/indexes.ts';
 import { indexStatePrefix, separator } from '../../../node/definition/keys.ts';
 import { type KeyedValue, type ListedCollection, listRows } from '../../../node/definition/list.ts';
+import type { IdPartType } from '../../../node/definition/types.ts';
 import { parseRow } from '../../../node/verifier/tables/batch.ts';
 import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
 import { textAt } from '../../../protocol/table/row.ts';
@@ -30,10 +31,21 @@ export type RowSelection = {
   readonly after?: string | undefined;
 };
 
+/** `idParts` are those of the selected collection, and `sources` the former collections of declared moves. */
+export type CollectionsTask = {
+  readonly counted: readonly string[];
+  readonly selection: RowSelection;
+  readonly idParts?: readonly IdPartType[] | undefined;
+  readonly sources?: readonly string[];
+  readonly limit: number;
+};
+
 /** `sampled` is the number of rows that the counts were estimated from, or null if they are exact. */
 export type CollectionCounts = {
   readonly counts: readonly number[];
   readonly sampled: number | null;
+  /** Whether rows still wait under the keys of a former collection, where they are not counted or listed. */
+  readonly isMoving: boolean;
 };
 
 /** `next` is the `after` of the following page. A list can be empty and still have one. */
@@ -113,9 +125,9 @@ async function searchRows(
 /** `$describe` names the indexes, and their state says what they list. A list needs no more of their functions. */
 async function indexedRows(
   opened: OpenedVersion,
-  { collection: name, group, after }: RowSelection,
-  [index, by]: readonly [name: string, kind: string],
-  limit: number,
+  { selection: { collection: name, group, after }, idParts, limit }: CollectionsTask,
+  index: string,
+  by: string,
 ): Promise<RowPage> {
   const functions = {
     ...(by.includes('group') && { group: () => '' }),
@@ -126,6 +138,7 @@ async function indexedRows(
   const listed: ListedCollection = {
     name,
     indexes: { [index]: functions },
+    ...(idParts && { idParts }),
     table: opened.scope.table,
     marksCursors: false,
     compare,
@@ -139,15 +152,14 @@ async function indexedRows(
   return { rows: rows.map(({ value }) => value as KeyedValue), next };
 }
 
-/** @param counted - The collections to count. */
 export async function readCollections(
   opened: OpenedVersion,
-  counted: readonly string[],
-  selection: RowSelection,
-  limit: number,
+  task: CollectionsTask,
 ): Promise<CollectionCounts & CollectionRows> {
+  const { counted, selection, sources = [], limit } = task;
   const { collection, after } = selection;
-  const [state] = await readRows(opened, [indexStatePrefix + collection]);
+  const stateKeys = [collection, ...sources].map((name) => indexStatePrefix + name);
+  const [state, ...former] = await readRows(opened, stateKeys);
   const kinds = new Map(
     Object.entries((state ?? {}) as IndexState).map(([name, one]) => [name, `${one?.by}`]),
   );
@@ -158,11 +170,12 @@ export async function readCollections(
   const shared = {
     counts: counted.map((name) => scale * lines.filter(belongsTo(name)).length),
     sampled: lines.length < opened.rowCount ? lines.length : null,
+    isMoving: former.some((one) => one !== null),
     index,
     hasGroups: kinds.get(index ?? '')?.includes('group') ?? false,
   };
   if (index !== null) {
-    const page = await indexedRows(opened, selection, [index, kinds.get(index) ?? 'id'], limit);
+    const page = await indexedRows(opened, task, index, kinds.get(index) ?? 'id');
     return { ...shared, order: 'index', ...page };
   }
   if (all === null)

@@ -19,6 +19,8 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 const outlineSchema = z.looseObject({
   operations: z.record(z.string(), z.string()),
   indexes: z.record(z.string(), z.array(z.string())),
+  idParts: z.record(z.string(), z.array(z.string())).optional(),
+  migrations: z.array(z.object({ from: z.string().optional() })).optional(),
 });
 
 /** Anyone can give a program the mark of a definition. @throws TableError TABLE_NO_DEFINITION */

@@ -35,7 +35,7 @@ import {
   reportedCalls,
   verifyCalls,
 } from './calls.ts';
-import { type RowSelection, readCollections } from './collections.ts';
+import { type CollectionsTask, readCollections } from './collections.ts';
 import { checkedOutline, type OperationTask, runOperation } from './operations.ts';
 import { type RowPosition, rowHistory } from './row-history.ts';
 import { rowMessages } from './row-messages.ts';
@@ -51,12 +51,6 @@ type RangeName = {
   readonly limit: number;
 };
 
-type CollectionsName = {
-  readonly table: string;
-  readonly counted: readonly string[];
-  readonly selection: RowSelection;
-  readonly limit: number;
-};
 type CallsName = { readonly transitions: readonly ListedTransition[]; readonly limit: number };
 
 const sessionOf = (access: NodeAccess, keys?: ReturnType<typeof devAccount>) =>
@@ -111,13 +105,10 @@ const tasks = {
     checkedOutline(
       await describeTable(await networkAccess(await sessionOf(access), unhex(table)!)),
     ),
-  collections: async (
-    { table, counted, selection, limit }: CollectionsName,
-    access: NodeAccess,
-  ) => {
-    const opened = await openLatest(await sessionOf(access), unhex(table)!, {});
+  collections: async (task: CollectionsTask & { readonly table: string }, access: NodeAccess) => {
+    const opened = await openLatest(await sessionOf(access), unhex(task.table)!, {});
     const { version, rowCount: storedCount } = opened;
-    return { version, storedCount, ...(await readCollections(opened, counted, selection, limit)) };
+    return { version, storedCount, ...(await readCollections(opened, task)) };
   },
   calls: async ({ transitions, limit }: CallsName, access: NodeAccess) => {
     const { list, read } = await reportedCalls(

@@ -118,8 +118,8 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     await accessible('collection');
     await page.getByRole('link', { name: 'Next' }).click();
     await shows('Rows of accounts', /\ncustomer-96\s+south\s+1056\s+5 rows/);
-    await open(links.collection(address, { collection: 'notes' }));
-    await page.getByRole('link', { name: '<img src=x>/%\\u{202e}' }).click();
+    await open(links.collection(address, { collection: 'notes', index: 'byText', group: markup }));
+    await page.getByRole('link', { name: '["<img src=x>/%\\u{202e}",1]' }).click();
     await shows('Value', /Verified.*text\s+<img/s);
   });
 

@@ -11,7 +11,11 @@ const data = defineData({
       byBranch: { group: (account) => account.branch },
       byBalance: { sort: (account) => -account.cents },
     }),
-    notes: collection(v.object({ text: v.string() })),
+    notes: collection(
+      v.object({ text: v.string() }),
+      { byText: { group: (note) => note.text, unique: true } },
+      { idParts: ['string', 'number'] },
+    ),
   },
   settings: v.object({ percent: v.optional(v.number(), 10) }),
   refusals: ['not-enough-money'],
@@ -26,7 +30,7 @@ export default defineTable(data, {
     return { left: payer.cents };
   }),
   note: data.signed(v.object({ id: v.string(), text: v.string() }), ({ db }, { id, text }) => {
-    db.notes.insert(id, { text });
+    db.notes.insert([id, 1], { text });
     return text;
   }),
   balance: data.query(v.string(), ({ db }, id) => db.accounts.get(id)?.cents),
