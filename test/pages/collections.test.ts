@@ -1,4 +1,5 @@
 // Goal: the explorer counts and lists collections correctly, and reads only a part of a large table.
+// Method: the worker's code reads tables in memory, and the rows that it opens are counted.
 import { describe, expect, test } from 'vitest';
 import type { OpenedVersion } from '../../node/client/typed/access.ts';
 import {

@@ -56,13 +56,15 @@ export function Collections({ table, outline, selection, isCounted = false }: Co
   const summary = counted.map((name, at) => [
     <a href={links.collection(address, { collection: name })}>{nameText(name)}</a>,
     counts ? (sampled === null ? figure : estimateText)(counts[at]!) : '…',
-    <span class="ids">
-      {indexesOf(name).map((index) => (
-        <a key={index} href={links.collection(address, { collection: name, index })}>
-          {nameText(index)}
-        </a>
-      ))}
-    </span>,
+    indexesOf(name).length > 0 && (
+      <span class="ids">
+        {indexesOf(name).map((index) => (
+          <a key={index} href={links.collection(address, { collection: name, index })}>
+            {nameText(index)}
+          </a>
+        ))}
+      </span>
+    ),
   ]);
   return (
     <>
@@ -77,7 +79,13 @@ export function Collections({ table, outline, selection, isCounted = false }: Co
           title="Collections"
           aside={counts && (sampled === null ? <Verified /> : <Estimate />)}
         >
-          <Grid label="collections" columns={['Name', 'Rows', 'Indexes']} rows={summary} empty="" />
+          <Grid
+            label="collections"
+            isTall
+            columns={['Name', 'Rows', 'Indexes']}
+            rows={summary}
+            empty=""
+          />
           {counts && (
             <p class="hint">
               {sampled === null
