@@ -1,6 +1,7 @@
 /** Runs each kind of operation for `table call`, and prints its result. */
 
 import { counted, plainText, shellWord, withoutControls } from '../../base/text.ts';
+import { proveOutcome } from '../../client/tables/read/outcome-proof.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import { writerParts } from '../../client/tables/tables.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
@@ -86,6 +87,7 @@ async function callName({
 
 async function callTransaction(call: OperationCall) {
   const { context, operation, input, id, createdMs } = call;
+  if (call.receipt !== undefined) await checkTarget(call.receipt);
   const folder = await ticketsOf(context, call.dataDir);
   if (id === undefined) return callWithTicket(call, folder);
   const earlier = (await folder.isEmpty())
@@ -123,8 +125,13 @@ function callSender(
       return sent.batch;
     },
   });
-  const prove = () => Promise.reject(new Error('the command proves no outcome'));
-  return { send: async (line) => ({ ...(await writer.send(line)), prove }), sent };
+  const send: TableAccess['send'] = async (line) => {
+    const outcome = await writer.send(line);
+    const prove = async (): Promise<Uint8Array> =>
+      (await proveOutcome(session, address, outcome.receipt, outcome.line)).proof;
+    return { ...outcome, prove };
+  };
+  return { send, sent };
 }
 
 /** A ticket protects the call, because an id would limit the length of its reply. */
@@ -146,11 +153,16 @@ async function callWithTicket(call: OperationCall, folder: TicketFolder) {
 }
 
 async function printOutcome(
-  { context, session, address, operation }: OperationCall,
-  { prove: _, ...ended }: OperationOutcome,
+  { context, session, address, operation, receipt: file }: OperationCall,
+  { prove, ...ended }: OperationOutcome,
   batch: AppliedBatch | undefined,
 ): Promise<void> {
   const { output } = context;
+  if (file !== undefined) {
+    // If the proof cannot be saved, the error must not suggest that the call was not applied.
+    output.writing(true);
+    await writeTarget(file, await prove());
+  }
   const outcome = { ...ended, ...(await showSplit(context, session, address, batch?.number)) };
   if (!outcome.ok) {
     if (output.json) output.result(outcome, '');

@@ -24,7 +24,9 @@ const options = {
     'Unix time in milliseconds before the first attempt with this --id. Repeat it in every retry.',
   ),
   fuel: fuelOption,
-  receipt: fileOption('Output file for the receipt of a bulk operation.'),
+  receipt: fileOption(
+    'Output file for the proof of a transaction, or the receipt of a bulk operation.',
+  ),
   from: { kind: 'source', placeholder: 'FILE', describe: 'File with the rows of an import.' },
   into: textOption('COLLECTION', 'Collection for an import that does not name one.'),
   ...inputFileOptions,
@@ -32,7 +34,7 @@ const options = {
 
 const kinds = {
   query: { title: 'a query', takes: ['input', 'maxAge'] },
-  transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs'] },
+  transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs', 'receipt'] },
   bulk: { title: 'a bulk operation', takes: ['input', 'fuel', 'receipt'] },
   import: { title: 'an import', takes: ['fuel', 'from', 'into', ...Object.keys(inputFileOptions)] },
   reindex: { title: 'a built-in operation', takes: ['input', 'fuel'] },
