@@ -204,10 +204,17 @@ function run(text) {
   return refused === undefined ? `?${stringify(failed)}\n` : refusalOf(refused);
 }
 
+function placesOf(stack) {
+  return kit
+    .explain(Object.assign(new Error(), { name: '', message: '', stack }))
+    .slice(': , '.length);
+}
+
 function where() {
   if (!(ending instanceof Error)) return kit.hidden() || kit.where();
-  const bare = Object.assign(new Error(), { name: '', message: '', stack: ending.stack });
-  return kit.explain(bare).slice(': , '.length);
+  // Only three frames are shown, and a definition's library alone has that many.
+  const isOwn = (frame) => !placesOf(frame).includes('anwansi:');
+  return placesOf(`${ending.stack}`.split('\n').filter(isOwn).join('\n'));
 }
 
 function connect(module) {
