@@ -124,7 +124,10 @@ function runWith(node) {
 /** npm signals only the shell that started this process, so treat the shell's exit as SIGTERM. */
 function endWithShell() {
   const { npm_package_name: name, npm_lifecycle_event: script } = process.env;
-  if (name !== 'anwansi' || !['anwansi', 'demo'].includes(script)) return;
+  const isOwnScript = name === 'anwansi' && ['anwansi', 'demo'].includes(script);
+  const isProjectLoop =
+    script === 'dev' && process.argv[2] === 'dev' && process.argv[3] === '--program';
+  if (!isOwnScript && !isProjectLoop) return;
   const shell = process.ppid;
   const timer = setInterval(() => {
     if (process.ppid === shell) return;

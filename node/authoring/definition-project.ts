@@ -1,4 +1,4 @@
-/** The npm package of a project whose program is a table's definition. */
+/** The npm packages of the projects whose program is a table's definition. */
 import { resolve } from 'node:path';
 
 /** An installed package has its compiled files one level down, in dist/. */
@@ -13,6 +13,7 @@ export const definitionPackage = {
   type: 'module',
   engines: { node: '>=22.18' },
   scripts: {
+    dev: 'anwansi dev --program .',
     build: 'anwansi program build .',
     test: 'tsc && vitest run --project source && npm run build && vitest run --project built',
   },
@@ -20,3 +21,33 @@ export const definitionPackage = {
   dependencies: { anwansi: `file:${installation}`, valibot: '1.6.0' },
   devDependencies: { '@types/node': '24.19.2', typescript: '7.0.2', vitest: '5.1.1' },
 };
+
+export const webPackage = {
+  ...definitionPackage,
+  scripts: {
+    ...definitionPackage.scripts,
+    dev: 'anwansi dev --program . --origin http://localhost:5173 --start "vite --port 5173 --strictPort"',
+    'build:page': 'vite build',
+  },
+  dependencies: { ...definitionPackage.dependencies, react: '19.3.1', 'react-dom': '19.3.1' },
+  devDependencies: {
+    ...definitionPackage.devDependencies,
+    '@types/react': '19.3.5',
+    '@types/react-dom': '19.3.0',
+    vite: '8.3.8',
+  },
+};
+
+const packages = { table: definitionPackage, web: webPackage };
+
+export function isDefinitionTemplate(template: string): template is keyof typeof packages {
+  return Object.hasOwn(packages, template);
+}
+
+/** The files that a template's folder cannot have, because npm would leave them out or misread them. */
+export function packageFiles(template: keyof typeof packages): Readonly<Record<string, string>> {
+  return {
+    'package.json': `${JSON.stringify(packages[template], null, 2)}\n`,
+    '.gitignore': 'node_modules/\ndist/\n.anwansi/\n*.key\n*.wasm\n*.wasm.*\n',
+  };
+}

@@ -31,7 +31,7 @@ import { nameKey } from '../engines/reader/column-names.ts';
 import { AuthoringError } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import type { BuildSettings } from './build.ts';
-import { definitionPackage } from './definition-project.ts';
+import { isDefinitionTemplate, packageFiles } from './definition-project.ts';
 import { newestRuntime, runtimeVersions } from './languages/compiler.ts';
 import { isJavaScript, type Language, languageNames, languages } from './languages/languages.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
@@ -175,6 +175,7 @@ const reads = {
   ledger: { table: true },
   ledger2: { table: true },
   certificates: { table: true },
+  web: { table: true },
 } as const;
 
 export type Template = keyof typeof reads;
@@ -209,6 +210,7 @@ export async function beginProject(
       rows: [`templates/table-${language}`],
       machine: ['templates/machine'],
       table: ['templates/table'],
+      web: ['templates/table', 'templates/web'],
       transact: ['templates/step', 'templates/transact'],
       step: ['templates/step'],
       ledger: ['templates/step', 'tables/ledger'],
@@ -219,7 +221,7 @@ export async function beginProject(
     const group = language === 'ts' ? 'templates' : 'jobs';
     const shared = join(programsFolder, group, `shared-${language}`, 'source');
     // A definition gets its types from the package. Some languages have no shared files.
-    const sharedFiles = kind === 'table' ? [] : await readdir(shared).catch(() => []);
+    const sharedFiles = isDefinitionTemplate(kind) ? [] : await readdir(shared).catch(() => []);
     // The template's files take precedence.
     for (const file of sharedFiles)
       await cp(join(shared, file), join(draft, 'source', file), { force: false });
@@ -235,11 +237,8 @@ export async function beginProject(
     };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
     await writeFile(join(draft, '.gitattributes'), gitAttributes);
-    if (kind === 'table')
-      await writeFile(
-        join(draft, 'package.json'),
-        `${JSON.stringify(definitionPackage, null, 2)}\n`,
-      );
+    for (const [file, text] of Object.entries(isDefinitionTemplate(kind) ? packageFiles(kind) : {}))
+      await writeFile(join(draft, file), text);
     await rename(draft, folder);
   } finally {
     await rm(draft, { recursive: true, force: true });

@@ -1,7 +1,7 @@
 // Goal: the tutorials and the guide to applications work as they are written, and `table call` handles
 // retries and mistakes.
 // Method: follow the pages in one terminal, and then call the table that they have created.
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
@@ -16,7 +16,6 @@ const guide = 'docs/guides/applications.md';
 const terminal = new Terminal();
 terminal.install('valibot', 'vitest', '@types');
 afterAll(terminal.close);
-beforeAll(() => terminal.startDev(devFlags(tutorial)));
 
 const table = (line: string, world: World = {}) =>
   runWords(tableCommands, `table ${line}`.split(' '), {
@@ -26,13 +25,12 @@ const table = (line: string, world: World = {}) =>
   });
 
 test('the check of an installation counts the primes', async () => {
-  expect(devFlags(install)).toBe(devFlags(tutorial));
   const blocks = blocksOf(install).filter(({ text }) => !text.startsWith('anwansi dev'));
   expect(await terminal.follow(blocks)).toBe(1);
 });
 
 test('a first transaction is applied, and a second is refused', async () => {
-  expect(await terminal.follow(tutorial)).toBe(9);
+  expect(await terminal.follow(tutorial)).toBe(6);
 });
 
 test('payments and a bulk operation are split as the tutorial shows, and the receipt is verified', async () => {
@@ -72,7 +70,7 @@ test('a row and a job are verified, but not with a changed input', async () => {
 });
 
 test('an operation is added, installed and called from a back end', async () => {
-  // A later test needs a signed operation. Adding it now saves a build.
+  // A later test needs a signed operation.
   const signed = ' export default defineTable(data, {\n+  vote: data.signed(() => null),\n';
   await followWithEdits(terminal, [{ language: 'diff', label: '', text: signed }]);
   expect(await followWithEdits(terminal, blocksOf(guide))).toBe(1);
@@ -118,6 +116,18 @@ test('a transaction with an id runs once, as the chosen account', async () => {
   expect((await table('configure shop --writers dev1')).exitCode).toBe(0);
   const { exitCode, document } = await table(`${pay} --account dev1`);
   expect([exitCode, document.data.refusal]).toEqual([8, 'forbidden']);
+});
+
+test('the proof of a transaction is saved, also for a refusal', async () => {
+  const pay = 'call shop pay {"from":"ama","to":"ama","cents":CENTS} --receipt';
+  expect((await table(`${pay.replace('CENTS', '1')} paid.proof`)).exitCode).toBe(0);
+  expect((await table(`${pay.replace('CENTS', '99999')} refused.proof`)).exitCode).toBe(8);
+  const verify = 'anwansi verify FILE.proof --trust dev --require success';
+  const { out } = await terminal.run(verify.replace('FILE', 'paid'));
+  expect(out).toMatch(/"cents":1,"from":"ama".*VERIFIED transaction applied/s);
+  await expect(terminal.run(verify.replace('FILE', 'refused'))).rejects.toThrow('not-enough-money');
+  const { document } = await table(`${pay.replace('CENTS', '1')} missing/a.proof --json`);
+  expect(document.errors).toMatchObject([{ mayBeApplied: false }]);
 });
 
 test('a transaction whose result was lost runs once, and equal ones can run together', async () => {

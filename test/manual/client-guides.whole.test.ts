@@ -2,13 +2,12 @@
 // Method: add the guides' operations to one `shop`, build it once, and follow each page on its table.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { blocksOf, codeBlock } from '../support/manual/page.ts';
+import { codeBlock } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 import { pythonPackageEnvironment, pythonPath } from '../support/python-client.ts';
 
 const signedGuide = 'docs/guides/signed-requests.md';
 const privateGuide = 'docs/guides/private-fields.md';
-const install = 'anwansi program build .\nanwansi table configure shop --program .\n';
 const terminal = new Terminal();
 afterAll(terminal.close);
 
@@ -17,10 +16,6 @@ function replaceIn(name: string, from: string, to: string): void {
   expect(text).toContain(from);
   writeFileSync(terminal.at(name), text.replace(from, to), 'latin1');
 }
-
-/** The table already has the page's additions, so this skips the commands that install them. */
-const follow = (page: string): Promise<number> =>
-  terminal.follow(blocksOf(page).filter(({ text }) => text !== install));
 
 beforeAll(async () => {
   terminal.install('valibot', '@noble', 'cborg', 'merkletreejs');
@@ -47,16 +42,16 @@ beforeAll(async () => {
 });
 
 test('a signed request pays once, and the page verifies its outcome', async () => {
-  expect(await follow(signedGuide)).toBe(1);
+  expect(await terminal.follow(signedGuide)).toBe(1);
 });
 
 test('two loans are hidden, and an auditor verifies one', async () => {
-  expect(await follow(privateGuide)).toBe(3);
+  expect(await terminal.follow(privateGuide)).toBe(3);
 });
 
 // It needs Python 3.11 with `cryptography`.
 test.skipIf(pythonPath === undefined)('Python pays once, and verifies the balance', async () => {
-  expect(await follow('docs/guides/python-client.md')).toBe(2);
+  expect(await terminal.follow('docs/guides/python-client.md')).toBe(2);
 });
 
 // It needs Python too.
@@ -77,7 +72,7 @@ print(check_opening(*field("jonas"), json.loads(Path("jonas.opening").read_text(
 });
 
 test('the Merkle scripts and --explain accept both proofs, and reject changed ones', async () => {
-  expect(await follow('docs/guides/merkle-proofs.md')).toBe(3);
+  expect(await terminal.follow('docs/guides/merkle-proofs.md')).toBe(3);
   for (const [name, right, wrong] of [
     ['row', '"branch":"north"', '"branch":"south"'],
     ['outcome', '"cents":3', '"cents":9'],

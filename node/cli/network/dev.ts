@@ -28,6 +28,9 @@ import { orphaned } from '../frame/orphaned.ts';
 /** Timeout for stopping all validators, in milliseconds. */
 const stopMsMax = 30_000;
 
+/** The fewest that tolerate a fault, because each one slows down the start and every installation. */
+const projectSeatCount = 4;
+
 export const dev = defineCommand({
   name: 'dev',
   summary: 'Run a development network on this computer, until you stop it.',
@@ -40,12 +43,23 @@ export const dev = defineCommand({
       'anwansi dev --processes --data-dir net',
       'One process per validator; the next start continues the chain.',
     ],
+    ['anwansi dev --program .', 'Run the table of this project, and install it on every save.'],
     [
       'anwansi run primes --params \'{"from":0,"to":1000}\'',
       'Run a job on it, from another terminal.',
     ],
   ],
   options: {
+    program: {
+      kind: 'path',
+      placeholder: 'DIR',
+      describe: `Project of a table to create, seed, and install on every save. The network then has ${projectSeatCount} validators, and keeps its data in DIR/.anwansi.`,
+    },
+    start: {
+      kind: 'text',
+      placeholder: 'COMMAND',
+      describe: 'Shell command to run when the table of --program is ready, such as a web server.',
+    },
     nodes: {
       kind: 'integer',
       placeholder: 'N',
@@ -109,7 +123,19 @@ export const dev = defineCommand({
   run: async (context, values) => {
     const { output, signal, onExit } = context;
     limitHeapGrowth();
-    if (values.upgrade && values.dataDir === undefined)
+    const { program: folder, apiPort } = values;
+    if (values.start !== undefined && folder === undefined)
+      throw usageError('--start needs --program', 'Name the folder of the project.');
+    const claimed =
+      folder === undefined
+        ? null
+        : await (await import('../dev/claim.ts')).claimProject(context, {
+            folder,
+            dataDir: values.dataDir,
+            apiPort,
+          });
+    const dataDir = claimed?.root ?? values.dataDir;
+    if (values.upgrade && dataDir === undefined)
       throw usageError(
         '--upgrade needs --data-dir',
         'Name the folder of the network, or start a new one with --rules N.',
@@ -119,21 +145,23 @@ export const dev = defineCommand({
     );
     const { openLog } = await import('../../validator/operator/log.ts');
     const { sharedCoreTimeouts } = await import('../../validator/runtime/parameters.ts');
-    const root = values.dataDir ?? scratchFolder(context);
+    const root = dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
     if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)
       throw usageError('--epoch needs --rules 2 or later', 'Leave out --rules 1, or --epoch.');
+    const defaultSeats = claimed === null ? defaultSeatCount : projectSeatCount;
     const layout = await layDevNetwork({
       root,
       seats: values.nodes ?? null,
+      defaultSeats,
       nonce,
-      apiPort: values.apiPort,
+      apiPort,
       storesFile: values.stores,
       origins: values.origin,
       parameters: values.processes
         ? sharedCoreTimeouts(
             values.rules ?? defaultRules,
-            values.nodes ?? defaultSeatCount,
+            values.nodes ?? defaultSeats,
             availableParallelism(),
           )
         : {},
@@ -155,20 +183,31 @@ export const dev = defineCommand({
     }
     output.note(
       `starting ${layout.seats.length} validators with publicly known keys, for development only` +
-        (values.dataDir === undefined ? '; data is deleted on exit unless you use --data-dir' : ''),
+        (dataDir === undefined ? '; data is deleted on exit unless you use --data-dir' : ''),
     );
     const log = openLog(values.logLevel, process.stderr);
     const start = values.processes ? startDevProcesses : startDevTogether;
     const network = await start(layout, log, signal);
     onExit(() => network.stop());
-    if (!signal.aborted) sayReady(context, layout, network.api);
-    await Promise.race([fired(signal), orphaned(), network.failed]);
+    if (signal.aborted) return;
+    const { api } = network;
+    sayReady(context, layout, api, claimed !== null);
+    const ends = [fired(signal), orphaned(), network.failed];
+    if (claimed !== null) {
+      const { runLoop } = await import('../dev/loop.ts');
+      // The loop must also stop if the network fails, or the parent process ends.
+      const stop = new AbortController();
+      const loopContext = { ...context, signal: AbortSignal.any([signal, stop.signal]) };
+      ends.push(runLoop(loopContext, { ...claimed, api, start: values.start }));
+      return Promise.race(ends).finally(() => stop.abort());
+    }
+    await Promise.race(ends);
   },
 });
 
 /** Prints how to use this network, and how to join it. */
-function sayReady({ output }: Context, layout: DevLayout, api: string): void {
-  const { genesis, genesisFile, trustFile, seats } = layout;
+function sayReady({ output }: Context, layout: DevLayout, api: string, hasProject: boolean): void {
+  const { root, genesis, genesisFile, trustFile, seats } = layout;
   const network = hex(networkId(genesis));
   // If the network has epochs, the new node can request a seat later.
   const role = hasEpochs({ genesis }) ? '' : '--observer ';
@@ -184,7 +223,9 @@ function sayReady({ output }: Context, layout: DevLayout, api: string): void {
       `open   ${api} in a browser to watch the network and run jobs`,
       `audit  ${api}/audit (a page that verifies receipts)`,
       `trust  ${trustFile}`,
-      `join   ${output.typed(join)}`,
+      hasProject
+        ? `data   ${root} (to start again, stop the network and delete this folder)`
+        : `join   ${output.typed(join)}`,
     ].join('\n'),
   );
 }

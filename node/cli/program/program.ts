@@ -2,20 +2,12 @@
 
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { basename, join, relative } from 'node:path';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
-import { buildProgram } from '../../authoring/build.ts';
-import {
-  asidePath,
-  builtModule,
-  setAside,
-  sourceHashes,
-  stampPath,
-  stampText,
-} from '../../authoring/build-stamp.ts';
+import { builtModule, setAside } from '../../authoring/build-stamp.ts';
+import { isDefinitionTemplate } from '../../authoring/definition-project.ts';
 import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
 import { isJavaScript, languageNames, languages } from '../../authoring/languages/languages.ts';
 import { testLaws } from '../../authoring/laws-test.ts';
@@ -33,6 +25,7 @@ import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
 import { unwritable, writeTarget } from '../frame/write-files.ts';
+import { buildProject } from './build-project.ts';
 import { refuseNpmTests } from './npm-tests.ts';
 import { chosenTemplate, templateOptions } from './template-options.ts';
 
@@ -46,6 +39,7 @@ export const programNew = defineCommand({
     ),
     ['anwansi program new sales --template rows', 'Over the rows of a CSV file, in TypeScript.'],
     ['anwansi program new shop --template table', 'A table’s application, with a typed client.'],
+    ['anwansi program new wallet --template web', 'A live page, whose users sign their payments.'],
     ['anwansi program new shop --template transact', 'A plain function on the rows of a table.'],
     ['anwansi program new shop --template step', 'A step function, which sees one row at a time.'],
     [
@@ -58,7 +52,7 @@ export const programNew = defineCommand({
     ],
     [
       'anwansi program new registry --template certificates',
-      'Users who sign requests, with a web wallet.',
+      'A registry whose users sign with passkeys.',
     ],
     ['anwansi program new counter --template machine', 'A machine with state, in TypeScript.'],
   ],
@@ -80,13 +74,12 @@ export const programNew = defineCommand({
     const isTaken = path === recipe.name && existsSync(bundledProgram(path));
     const shown = shellWord(isTaken ? `./${path}` : path);
     output.note(`its source is ${shown}/source/${recipe.entry}; next:`);
-    const firstSteps =
-      template === 'table'
-        ? [`npm install --prefix ${shown}`, `npm test --prefix ${shown}`]
-        : [`anwansi program build ${shown}`, `anwansi program test ${shown}`];
+    const isPackage = isDefinitionTemplate(template);
+    const firstSteps = isPackage
+      ? [`cd ${shellWord(path)}`, 'npm install']
+      : [`anwansi program build ${shown}`, `anwansi program test ${shown}`];
     for (const step of firstSteps) output.note(`  ${step}`);
-    if (template === 'table')
-      output.note(`  anwansi table create ${recipe.name} --program ${shown}`);
+    if (isPackage) output.note('  npm run dev');
     else if (template === 'machine') output.note(`  anwansi machine create ${shown}`);
     else if (recipe.isTable) {
       output.note(`  anwansi program check ${shown}`);
@@ -125,13 +118,11 @@ export const programBuild = defineCommand({
     ['anwansi program build my-sum -v', 'Also prints the compiler and its version.'],
   ],
   arguments: { folder: { kind: 'path', describe: 'A folder created by `program new`.' } },
-  run: async ({ environment, output, signal }, { folder }) => {
+  run: async (context, { folder }) => {
+    const { output, signal } = context;
     const project = await openProject(folder);
     const { recipe, target } = project;
-    // Hash the sources before the compiler reads them, because later changes are not in the module.
-    const sources = await sourceHashes(project);
-    const options = { environment, signal, tell: output.detail, warn: output.warn };
-    const bytes = await buildProgram(recipe, options).catch(async (error: unknown) => {
+    const bytes = await buildProject(context, project, async (error) => {
       const isToolless =
         error instanceof ProtocolError &&
         ['PROGRAM_TOOL_MISSING', 'PYTHON_MISSING'].includes(error.code);
@@ -139,11 +130,7 @@ export const programBuild = defineCommand({
       if (aside === '') output.warn(`${target} is from an earlier build and cannot be renamed`);
       else if (aside !== null)
         output.warn(`the program from an earlier build was renamed to ${aside}`);
-      throw error;
     });
-    await writeTarget(target, bytes);
-    await writeTarget(stampPath(project), Buffer.from(stampText(project, bytes, sources)));
-    await rm(asidePath(project), { force: true });
     if (isJavaScript(recipe.language) && recipe.runtime === undefined) output.note(upgradeNote);
     if (recipe.runtime === 2 && isDefinitionProgram(bytes)) output.note(definitionNote);
     const cid = formatCid(blobCid(bytes));

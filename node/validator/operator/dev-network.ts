@@ -288,6 +288,7 @@ export type DevOptions = {
   readonly root: string;
   /** Null keeps an existing network's number of seats, or uses the default for a new network. */
   readonly seats: number | null;
+  readonly defaultSeats?: number;
   readonly nonce: Uint8Array;
   /** Port of seat 0's API; 0 for free ports. */
   readonly apiPort: number;
@@ -378,7 +379,7 @@ async function loadOrCreateGenesis(file: string, options: DevOptions): Promise<G
   if (kept === null) {
     const version = options.rules ?? defaultRules;
     const dev = devGenesis({
-      seats: seats ?? defaultSeatCount,
+      seats: seats ?? options.defaultSeats ?? defaultSeatCount,
       nonce,
       timeMs: Date.now(),
       version,

@@ -30,9 +30,10 @@ export async function followWithEdits(
   let count = 0;
   for (const block of blocks) {
     const file = terminal.at('source/program.ts');
-    if (block.language === 'diff')
+    if (block.language === 'diff') {
       writeFileSync(file, patched(readFileSync(file, 'utf8'), block.text));
-    else count += await terminal.follow([block]);
+      await terminal.loop?.next('installed');
+    } else count += await terminal.follow([block]);
   }
   return count;
 }

@@ -6,6 +6,7 @@
  * - A comment after a command must appear in the command's output.
  * - A block of output must appear in the output of the commands above it. A `text` block may omit lines.
  * - The clone stands for the installed package, so `npm` commands are skipped. `.ci/run` tests installing.
+ * - `npm run dev` is the exception. It keeps running, as if in another terminal, and later commands use its network.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,6 +15,7 @@ import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { newPlace, packageRoot, script } from '../cli/anwansi-process.ts';
 import { type Dev, startDev } from '../cli/dev-process.ts';
+import { type ProjectLoop, startLoop } from '../cli/project-loop.ts';
 import { type Block, blocksOf, parseCommands } from './page.ts';
 
 export type Process = {
@@ -35,6 +37,8 @@ export class Terminal {
   exitCodes: Readonly<Record<string, number>> = {};
   /** Changes each command and file, for example to fill in a placeholder. */
   adapt = (text: string): string => text;
+  /** What `npm run dev` has started. */
+  loop: ProjectLoop | undefined;
   #dev: Dev | undefined;
 
   constructor(place = newPlace()) {
@@ -73,8 +77,15 @@ export class Terminal {
     return (this.env.ANWANSI_API = this.#dev.api);
   }
 
+  async #startLoop(): Promise<void> {
+    this.loop = startLoop(this.env.PWD!, this.env, (text) => `${this.adapt(text)} --api-port 0`);
+    this.env.ANWANSI_API = (await this.loop.next('ready')).api;
+    await this.loop.next('installed');
+    await this.loop.next('watching');
+  }
+
   readonly close = async (): Promise<void> => {
-    await Promise.all([this.#dev, ...this.history].map((one) => one?.stop()));
+    await Promise.all([this.#dev, this.loop, ...this.history].map((one) => one?.stop()));
     this.place.remove();
   };
 
@@ -119,6 +130,7 @@ export class Terminal {
     let all = '';
     for (const { text, comment } of parseCommands(commands)) {
       if (text.endsWith(' &')) this.start(text.slice(0, -2));
+      else if (text === 'npm run dev') await this.#startLoop();
       else if (!text.startsWith('npm ')) {
         const { printed } = await this.run(text, this.exitCodes[comment] ?? exitCode);
         // One comment can show several lines of output.

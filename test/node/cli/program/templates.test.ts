@@ -4,11 +4,12 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { definitionPackage } from '../../../../node/authoring/definition-project.ts';
+import { definitionPackage, webPackage } from '../../../../node/authoring/definition-project.ts';
 import { templateNames } from '../../../../node/authoring/project.ts';
 import { programCheck } from '../../../../node/cli/program/check.ts';
 import { programNew, programTest } from '../../../../node/cli/program/program.ts';
 import manifest from '../../../../package.json' with { type: 'json' };
+import lock from '../../../../package-lock.json' with { type: 'json' };
 import { runWords } from '../../../support/cli/command-line.ts';
 import { codeBlocks, readPage } from '../../../support/manual/page.ts';
 
@@ -66,6 +67,14 @@ test('the template table has the excerpts of the manual, and the dependencies th
   });
 });
 
+test('the template web has the excerpts of its guide, and the dependencies that are tested here', () => {
+  const [excerpt] = codeBlocks('docs/guides/live-pages.md', 'typescript');
+  expect(readPage('programs/templates/web/source/program.ts')).toContain(excerpt);
+  const { anwansi: _, ...wanted } = { ...webPackage.dependencies, ...webPackage.devDependencies };
+  for (const [name, version] of Object.entries(wanted))
+    expect(lock.packages).toHaveProperty([`node_modules/${name}`, 'version'], version);
+});
+
 test.each(['test', 'check'])('program %s points a definition to npm test', async (command) => {
   await run('--template table');
   const { err } = await runWords([programTest, programCheck], ['program', command, 'mine'], {
@@ -87,7 +96,8 @@ test.each([
   ['ledger2', /table create mine\n.*use --template ledger instead/],
   ['machine', /machine create mine\n$/],
   ['rows', /program bench mine .*\n.*--template table/],
-  ['table', /npm test --prefix mine\n.*table create mine --program mine\n$/],
+  ['table', /cd mine\n +npm install\n +npm run dev\n$/],
+  ['web', /npm run dev\n$/],
 ])('--template %s names the next commands', async (template, advice) => {
   const { err } = await run(`--template ${template}`);
   rmSync(folder, { recursive: true });
