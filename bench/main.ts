@@ -49,6 +49,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   writersHuge: async () => (await import('./tables/large-tables.ts')).writersHuge,
   definitions: async () => (await import('./tables/definitions.ts')).definitions,
   migration: async () => (await import('./tables/migration/migration.ts')).migration,
+  devLoop: async () => (await import('./tables/dev-loop.ts')).devLoop,
   paymentsOverload: async () => (await import('./tables/payments-overload.ts')).paymentsOverload,
   watchers: async () => (await import('./tables/watchers.ts')).watchers,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,

@@ -23,7 +23,7 @@ const rerunCountMax = 200;
 const shownCountMax = 20;
 const shownLengthMax = 200;
 
-type Call = {
+type ShownCall = {
   readonly operation: string;
   /** Both as JSON. */
   readonly input: string;
@@ -34,7 +34,7 @@ type Call = {
   readonly log: readonly string[];
 };
 
-function callOf(sent: WatchedMessage<string>, { source, log }: MessageNote): Call {
+function callOf(sent: WatchedMessage<string>, { source, log }: MessageNote): ShownCall {
   const { request, cause } = sent;
   const message = Object(JSON.parse(sent.message));
   const answer = Object(JSON.parse(sent.reply ?? 'null'));
@@ -52,7 +52,7 @@ function callOf(sent: WatchedMessage<string>, { source, log }: MessageNote): Cal
   };
 }
 
-function linesOf({ operation, input, reply, status, reason, source, log }: Call): string[] {
+function linesOf({ operation, input, reply, status, reason, source, log }: ShownCall): string[] {
   const end = {
     done: cutText(reply ?? '', shownLengthMax),
     repeated: 'a repeat, which changed nothing',
@@ -65,7 +65,7 @@ function linesOf({ operation, input, reply, status, reason, source, log }: Call)
   ];
 }
 
-async function callsIn(session: TableSession, input: Uint8Array): Promise<readonly Call[]> {
+async function callsIn(session: TableSession, input: Uint8Array): Promise<readonly ShownCall[]> {
   const log = groupLogCodec.decode(input);
   const { noted } = await runGroupLocally(session, log);
   return [...noted].flatMap(([place, { outcomes, notes }]) => {
@@ -93,7 +93,8 @@ async function printRecord(
     const { code, detail, key } = outcome.failure;
     return printSummary(`${what} has failed${key === null ? '' : ` at ${key}`}: ${code} ${detail}`);
   }
-  const isPlain = ({ reason, log }: Call): number => Number(reason === null && log.length === 0);
+  const isPlain = ({ reason, log }: ShownCall): number =>
+    Number(reason === null && log.length === 0);
   const more = calls.length - shownCountMax;
   const sorted = more > 0 ? calls.toSorted((a, b) => isPlain(a) - isPlain(b)) : calls;
   for (const call of sorted.slice(0, shownCountMax))

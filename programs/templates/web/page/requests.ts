@@ -28,8 +28,9 @@ async function post(body: string): Promise<boolean> {
 /** Submits a saved request, and waits for a proof of its outcome for as long as the page is open. */
 async function settle<Reply>(operation: SignedOperation<never, Reply>, saved: string) {
   const request: SignedRequest = JSON.parse(saved);
-  for (let isPosted = false; ; await new Promise((resolve) => setTimeout(resolve, pauseMs))) {
-    isPosted ||= await post(saved);
+  let isPosted = false;
+  for (; ; await new Promise((resolve) => setTimeout(resolve, pauseMs))) {
+    if (!isPosted) isPosted = await post(saved);
     // Neither the relay nor the node is believed, so their errors decide nothing.
     const outcome = await operation.outcome(request, { timeoutMs: attemptMs }).catch(() => null);
     if (outcome === null) continue;
