@@ -30,7 +30,7 @@ test('the check of an installation counts the primes', async () => {
 });
 
 test('a first transaction is applied, and a second is refused', async () => {
-  expect(await terminal.follow(tutorial)).toBe(6);
+  expect(await terminal.follow(tutorial)).toBe(5);
 });
 
 test('payments and a bulk operation are split as the tutorial shows, and the receipt is verified', async () => {
@@ -122,10 +122,10 @@ test('the proof of a transaction is saved, also for a refusal', async () => {
   const pay = 'call shop pay {"from":"ama","to":"ama","cents":CENTS} --receipt';
   expect((await table(`${pay.replace('CENTS', '1')} paid.proof`)).exitCode).toBe(0);
   expect((await table(`${pay.replace('CENTS', '99999')} refused.proof`)).exitCode).toBe(8);
-  const verify = 'anwansi verify FILE.proof --trust dev --require success';
-  const { out } = await terminal.run(verify.replace('FILE', 'paid'));
-  expect(out).toMatch(/"cents":1,"from":"ama".*VERIFIED transaction applied/s);
-  await expect(terminal.run(verify.replace('FILE', 'refused'))).rejects.toThrow('not-enough-money');
+  const verify = async (name: string) =>
+    (await terminal.run(`anwansi verify ${name}.proof --trust dev`)).out;
+  expect(await verify('paid')).toMatch(/"cents":1,"from":"ama".*VERIFIED transaction applied/s);
+  expect(await verify('refused')).toMatch(/not-enough-money.*VERIFIED: failed/s);
   const { document } = await table(`${pay.replace('CENTS', '1')} missing/a.proof --json`);
   expect(document.errors).toMatchObject([{ mayBeApplied: false }]);
 });

@@ -13,6 +13,8 @@ import { wait } from '../../base/async.ts';
 /** Milliseconds between two looks at the files, and between two attempts to resolve broken imports. */
 const pollMs = 100;
 const brokenPollMs = 1_000;
+/** Many editors empty a file before they write it, and a formatter may then write it again. */
+const settleMs = 30;
 
 /** A text that changes whenever one of the files is written, replaced or removed. */
 export async function stateOf(files: readonly string[]): Promise<string> {
@@ -78,5 +80,6 @@ export async function* savedVersions(
     const timeoutMs = inputs.problem === null ? Infinity : brokenPollMs;
     while (!(await awaitChange(files, state, signal, timeoutMs)))
       if ((await inputsOf(folder, others)).problem !== inputs.problem) break;
+    await wait(settleMs, signal);
   }
 }

@@ -1,6 +1,6 @@
 // Goal: `npm run dev` seeds its table once, installs every save, shows every call, and survives mistakes.
 // Method: run the script of the template `table`, edit its files, and read the loop's events and the table.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { dev } from '../../../node/cli/network/dev.ts';
 import { tableCommands } from '../../../node/cli/table/table.ts';
@@ -24,7 +24,7 @@ const run = (line: string) =>
 
 function edit(name: string, from: string, to: string): void {
   expect(read(name)).toContain(from);
-  writeFileSync(at(name), read(name).replace(from, to));
+  terminal.save(name, read(name).replace(from, to));
 }
 
 async function start(command = ''): Promise<void> {
@@ -83,15 +83,18 @@ test('a second loop is refused, in the same project and on the same port', async
 });
 
 test('a broken save keeps the program, until a missing file outside source/ appears', async () => {
-  edit('source/program.ts', 'const Name', "import { word } from '../shared/word.ts';\n$&");
-  edit('source/program.ts', '  deposits:', '  word: data.query(() => word),\n$&');
-  edit('source/program.ts', 'const { db, emit, refuse } = context;', "$& console.log('to', to);");
-  edit('source/program.ts', "emit('paid'", "if (cents === 13) throw new Error('unlucky');\n$&");
+  const source = read('source/program.ts')
+    .replace('const Name', "import { word } from '../shared/word.ts';\n$&")
+    .replace('  deposits:', '  word: data.query(() => word),\n$&')
+    .replace('const { db, emit, refuse } = context;', "$& console.log('to', to);")
+    .replace("emit('paid'", "if (cents === 13) throw new Error('unlucky');\n$&");
+  terminal.save('source/program.ts', source);
   expect((await loop.next('failed')).message).toMatch(/program\.ts:\d+: Could not resolve/);
   expect((await run('table call shop word')).err).toContain('no operation word');
   terminal.save('shared/word.ts', "export const word = 'one';");
   await loop.next('installed');
-  expect((await run('table call shop word')).out).toBe('"one"\n');
+  const { out, err } = await run('table call shop word');
+  expect(out, err).toBe('"one"\n');
 });
 
 test('a save during an installation is installed too', async () => {

@@ -1,5 +1,5 @@
 /** Follows a page whose `diff` blocks change the reader's `source/program.ts`. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import type { Block } from './page.ts';
 import type { Terminal } from './terminal.ts';
@@ -31,7 +31,7 @@ export async function followWithEdits(
   for (const block of blocks) {
     const file = terminal.at('source/program.ts');
     if (block.language === 'diff') {
-      writeFileSync(file, patched(readFileSync(file, 'utf8'), block.text));
+      terminal.save('source/program.ts', patched(readFileSync(file, 'utf8'), block.text));
       await terminal.loop?.next('installed');
     } else count += await terminal.follow([block]);
   }

@@ -10,7 +10,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import { newPlace, packageRoot, script } from '../cli/anwansi-process.ts';
@@ -99,7 +99,10 @@ export class Terminal {
 
   save(name: string, text: string): void {
     mkdirSync(dirname(this.at(name)), { recursive: true });
-    writeFileSync(this.at(name), this.#localize(text));
+    // The loop of `npm run dev` must see one save, however slow this computer is.
+    const draft = join(this.place.temporary, 'draft');
+    writeFileSync(draft, this.#localize(text));
+    renameSync(draft, this.at(name));
   }
 
   /** The first command that contained `part`. */
