@@ -19,11 +19,13 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { openProject, type Project } from '../../authoring/project.ts';
+import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { hintOf, ofSystem } from '../frame/error-to-exit-code.ts';
 import { buildProject } from '../program/build-project.ts';
+import { deployProgram } from '../table/deploy.ts';
 import { type Opened, withTables } from '../table/open.ts';
 import { nextTransition, printCalls } from './calls.ts';
 import { printEvent } from './print.ts';
@@ -43,7 +45,9 @@ export type LoopOptions = {
 type Loop = LoopOptions & Opened & { readonly context: Context };
 
 /** Settles only if the command is interrupted, or cannot continue. */
-export function runLoop(context: Context, options: LoopOptions): Promise<void> {
+export function runLoop(command: Context, options: LoopOptions): Promise<void> {
+  // An error that ends this command is not about one of its writes.
+  const context = { ...command, output: { ...command.output, writing() {}, repeating() {} } };
   const values = {
     api: options.api,
     table: options.project.recipe.name,
@@ -103,6 +107,8 @@ async function buildAndInstall(loop: Loop): Promise<void> {
   const buildMs = Math.round(performance.now() - startedAt);
   const cid = formatCid(blobCid(program));
   if (!(await isUsable(loop))) await createSeeded(loop, program);
+  else if (isDefinitionProgram(program) && definitionRuntime(program) >= 3)
+    await deployProgram(context, loop, program);
   else if ((await tables.status(table)).program !== cid) await tables.configure(table, { program });
   const elapsedMs = Math.round(performance.now() - startedAt);
   printEvent(context, { event: 'installed', table, program: cid, buildMs, elapsedMs }, [

@@ -126,6 +126,16 @@ test('the calls of another client are shown with their logs and source lines', a
   });
 });
 
+test('a save that would strand rows is refused, and a migration moves them', async () => {
+  const renamed = read('source/program.ts').replace(/\baccounts\b/g, 'customers');
+  terminal.save('source/program.ts', renamed);
+  expect(await loop.next('failed')).toMatchObject({ code: 'TABLE_DEPLOY_REFUSED' });
+  const migrations = "migrations: [{ from: 'accounts', into: 'customers' }],";
+  terminal.save('source/program.ts', renamed.replace('  settings: Settings,', `$& ${migrations}`));
+  await loop.next('installed');
+  expect((await run('table get shop customers:jonas')).out).toContain('"cents":30');
+});
+
 test('a type error is shown, and so is its fix', async () => {
   edit('checked.ts', '1', "'one'");
   expect((await loop.next('types')).errors).toEqual([expect.stringMatching(/^checked\.ts\(1,/)]);
@@ -140,8 +150,9 @@ test('Ctrl+C stops the command of --start, and the next start keeps the rows', a
   expect(isRunning(Number(pid))).toBe(false);
   expect(read('.anwansi/.gitignore')).toBe('*\n');
 
-  await start(`--start 'anwansi table get shop accounts:jonas; exit 3'`);
+  await start(`--start 'anwansi table get shop customers:jonas; exit 3'`);
   const { exitCode, err } = await loop.ended;
   expect([exitCode, err]).toEqual([2, expect.stringMatching(/"cents":30.*DEV_COMMAND_FAILED/s)]);
+  expect(err).not.toContain('may have been applied');
   expect(loop.events.map(({ event }) => event)).not.toContain('seeded');
 });
