@@ -6,7 +6,7 @@
  */
 import { demand } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
-import { throwing, withMigrations } from './migrations.ts';
+import { withMigrations } from './migrations.ts';
 import { type IncomingMoves, movesInto } from './moves.ts';
 import type { SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
@@ -101,7 +101,8 @@ export function collectionRules(
   const ids = idRules(name, idParts);
   const plain = storedValues(schema, name, values);
   const idAt = (key: string): RowId => ids.idOf(ids.textOfKey(key)!);
-  const { patterns, read, write, upgrade, unknownField } = withMigrations(plain, data, name, idAt);
+  const migrated = withMigrations(plain, data, name, idAt);
+  const { patterns, read, write, upgrade, upgradeOrKeep, unknownField } = migrated;
   const isMigrated = read !== plain.read;
   const invalid = (text: string): never => refuse('invalid-row', text);
   const makers = names.map((index) =>
@@ -134,11 +135,12 @@ export function collectionRules(
       }
       return keys;
     },
-    storedEntries: (id, row) => {
+    storedEntries: (id, stored) => {
+      const row = isMigrated ? upgradeOrKeep(stored, ids.keyOf(id)) : stored;
       const keys = [];
       for (let at = 0; at < makers.length; at++)
         try {
-          keys[at] = makers[at]!(id, isMigrated ? upgrade(row, ids.keyOf(id), throwing) : row);
+          keys[at] = makers[at]!(id, row);
         } catch {
           keys[at] = null;
         }

@@ -1,13 +1,14 @@
 /** The built-in query `$inspect`, which says what stored rows need to suit this definition. */
+import { hasOnly, isRecord } from './checks.ts';
 import { checkedCount } from './counters.ts';
 import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
-import { indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
+import { fitsBytes, indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
 import { moveOfRow, movesOf, throwing } from './migrations.ts';
 import { collectionOfKey, keyIn } from './moves.ts';
 import type { Refuser } from './refusals.ts';
-import { settingsValues } from './rows.ts';
+import { checkSettingsSize, settingsValues } from './rows.ts';
 import type { RunningCall } from './runtime.ts';
-import { sorted } from './stored.ts';
+import { sorted, sortedText } from './stored.ts';
 import type { DataDeclaration } from './types.ts';
 
 /** A row that suits the definition, and has no entry, has none of these fields. */
@@ -25,42 +26,96 @@ export type RowFindings = {
   unknownField?: readonly (string | number)[];
   /** Why operations could not read the row, or not write it back. */
   mismatch?: string;
+  /** The part of the definition that has caused `mismatch`. */
+  failedAt?: 'id' | 'migration' | 'schema' | 'index' | 'counter';
+  /** The schema adds a default that is not stored. */
+  lacksDefaults?: true;
+  /** A private field that would get another key or name. */
+  displacedField?: string;
   /** For the index state of a collection, the indexes that are not complete. */
   incomplete?: string[];
+  /** For an index state, the unique indexes that are complete. */
+  enforced?: string[];
 };
 
 /** A reply has up to 16 KiB, and a character up to three bytes. */
 const replyBytesMax = 15_000;
 const mismatchLengthMax = 400;
+/** As in protocol/table/row.ts. */
+const rowBytesMax = 16_384;
+/** As in spec/protocol/private-fields.md. */
+const privateParts = ['box', 'hash'];
+const hashPattern = /^[\da-f]{64}$/;
 
 /** A refusal would end the call at the first row. */
 const refuse: Refuser = (code, text) => throwing(text ?? code);
 
+/** A private field can be opened only in the row and under the name for which it was hidden. */
+function displacedField(stored: unknown, upgraded: unknown, hasMoved: boolean): string | undefined {
+  if (!isRecord(stored) || (upgraded === stored && !hasMoved)) return undefined;
+  return Object.keys(stored).find((name) => {
+    const { hash } = Object(stored[name]);
+    if (typeof hash !== 'string' || !hasOnly(stored[name], privateParts) || !hashPattern.test(hash))
+      return false;
+    const isInPlace = !hasMoved && Object(upgraded)[name]?.hash === hash;
+    return !isInPlace && JSON.stringify(upgraded).includes(hash);
+  });
+}
+
+/** The checks that rows and settings share. Returns the value as operations see it. */
+function inspectValue(
+  { runtime }: RunningCall,
+  { read, unknownField }: Pick<CollectionRules, 'read' | 'unknownField'>,
+  { key, upgraded }: { readonly key: string; readonly upgraded: unknown },
+  found: RowFindings,
+): unknown {
+  found.failedAt = 'schema';
+  const path = unknownField(upgraded);
+  if (path !== null) found.unknownField = path;
+  const value = read(key, upgraded);
+  if (value !== upgraded && sortedText(value) !== sortedText(upgraded)) found.lacksDefaults = true;
+  if (found.lacksDefaults || found.migrations!.length > 0) {
+    found.failedAt = 'migration';
+    const text = runtime.storedText(value);
+    if (text === null || !fitsBytes(text, rowBytesMax))
+      throwing(`the new value of ${key} is not plain JSON of at most ${rowBytesMax} bytes`);
+  }
+  found.failedAt = 'schema';
+  return value;
+}
+
 function inspectRow(
+  call: RunningCall,
   rules: CollectionRules,
-  key: string,
-  stored: unknown,
+  { key, stored }: { readonly key: string; readonly stored: unknown },
   found: RowFindings,
 ): void {
+  found.failedAt = 'id';
   const id = isStorable(key) ? rules.ids.textOfKey(key) : null;
   if (id === null) throwing(`the key ${key} is too long, or its id has another form`);
+  found.failedAt = 'migration';
   const upgraded = rules.upgrade(key, stored, found.migrations);
-  const unknownField = rules.unknownField(upgraded);
-  if (unknownField !== null) found.unknownField = unknownField;
-  const row = rules.read(key, upgraded);
-  const entries = rules.hasIndexes ? rules.entriesFor(id!, sorted(row)) : [];
-  if (entries.some((entry) => entry !== null))
-    Object.assign(found, { id, entries: entries.filter((entry) => entry !== null) });
+  const displaced = displacedField(stored, upgraded, found.to !== undefined);
+  if (displaced !== undefined) found.displacedField = displaced;
+  const row = inspectValue(call, rules, { key, upgraded }, found);
+  // An index function or a schema may change its argument.
+  const copy = rules.hasIndexes ? sorted(row) : null;
   rules.parse(key, row, () => upgraded);
+  found.failedAt = 'index';
+  const entries = rules.entriesFor(id!, copy).filter((entry) => entry !== null);
+  if (entries.length > 0) Object.assign(found, { id, entries });
 }
 
 function inspectSettings(call: RunningCall, data: DataDeclaration, found: RowFindings): void {
   if (data.settings === undefined) return;
   const { upgrade, unknownField, read, write } = settingsValues(data, call.runtime);
-  const upgraded = upgrade(call.rows.get(settingsKey), 'settings', throwing, found.migrations);
-  const path = unknownField(upgraded);
-  if (path !== null) found.unknownField = path;
-  write(read(upgraded, 'settings', throwing), 'settings', () => upgraded, throwing);
+  const key = 'settings';
+  const upgraded = upgrade(call.rows.get(settingsKey), key, throwing, found.migrations);
+  const rules = { unknownField, read: (_: string, value: unknown) => read(value, key, throwing) };
+  const settings = inspectValue(call, rules, { key, upgraded }, found);
+  write(settings, key, () => upgraded, throwing);
+  found.failedAt = 'migration';
+  checkSettingsSize(settings, throwing);
 }
 
 /** Returns the findings of the first keys, as many as fit into a reply. Each key must have a row. */
@@ -79,26 +134,33 @@ export function inspectRows(
     const stored = call.rows.get(key);
     const name = collectionOfKey(key);
     if (key === settingsKey) inspectSettings(call, data, found);
-    else if (Object.hasOwn(data.rows, name)) inspectRow(rulesOf(name), key, stored, found);
-    else if (Object.hasOwn(data.counters ?? {}, name)) checkedCount(key, stored, refuse);
-    else if (key.startsWith(indexStatePrefix)) {
-      const state = rulesOf(key.slice(indexStatePrefix.length)).nextState(stored as IndexState);
-      found.incomplete = Object.keys(state).filter((index) => state[index]!.built < sliceCount);
+    else if (Object.hasOwn(data.rows, name))
+      inspectRow(call, rulesOf(name), { key, stored }, found);
+    else if (Object.hasOwn(data.counters ?? {}, name)) {
+      found.failedAt = 'counter';
+      checkedCount(key, stored, refuse);
+    } else if (key.startsWith(indexStatePrefix)) {
+      const { nextState, indexNames, isUnique } = rulesOf(key.slice(indexStatePrefix.length));
+      const state = nextState(stored as IndexState);
+      const isBuilt = (index: string): boolean => state[index]!.built === sliceCount;
+      found.incomplete = indexNames.filter((index) => !isBuilt(index));
+      found.enforced = indexNames.filter((index, at) => isUnique[at] && isBuilt(index));
     } else {
       const move = moveOfRow(moves, name, stored);
       if (move === undefined) found.isStranded = true;
       else found.migrations!.push(data.migrations!.indexOf(move));
       if (move?.into == null) return;
       found.to = keyIn(move.into, key);
-      inspectRow(rulesOf(move.into), found.to, stored, found);
+      inspectRow(call, rulesOf(move.into), { key: found.to, stored }, found);
     }
   };
   const findings: RowFindings[] = [];
   let bytes = 0;
   for (const key of keys) {
-    const found: RowFindings = { migrations: [] };
+    const found: RowFindings = { migrations: [], failedAt: 'migration' };
     try {
       inspect(key, found);
+      delete found.failedAt;
     } catch (thrown) {
       found.mismatch = `${Object(thrown).message}`.slice(0, mismatchLengthMax).toWellFormed();
     }

@@ -21,6 +21,8 @@ type RowStep = {
 export type MigratedValues = StoredValues & {
   /** Returns its argument if no migration applies. `applied` gets the number of each one that does. */
   readonly upgrade: (stored: unknown, key: string, refuse: Refusing, applied?: number[]) => unknown;
+  /** Never fails, so that a row that cannot be migrated can still be replaced. */
+  readonly upgradeOrKeep: (stored: unknown, key: string) => unknown;
 };
 
 const isMove = (migration: Migration): migration is CollectionMove => 'from' in migration;
@@ -127,6 +129,8 @@ function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
   };
 }
 
+const unchanged = (stored: unknown): unknown => stored;
+
 /** The argument of `upgrade` for a caller that catches the failure. */
 export function throwing(text: string): never {
   throw new Error(text);
@@ -145,7 +149,7 @@ export function withMigrations(
   const steps = migrations.flatMap((one, number): RowStep[] =>
     isMove(one) || one.over !== over ? [] : [{ ...stepOf(one), number }],
   );
-  if (steps.length === 0) return { ...values, upgrade: (stored) => stored };
+  if (steps.length === 0) return { ...values, upgrade: unchanged, upgradeOrKeep: unchanged };
   const nameOf = ({ number }: RowStep): string => `"${migrationText(migrations[number]!)}"`;
   const calling = (step: RowStep, name: 'when' | 'run', row: unknown, key: string) => {
     try {
@@ -178,7 +182,6 @@ export function withMigrations(
     if (row !== stored) checkCurrent(row, key, refuse);
     return row;
   };
-  /** A row that cannot be migrated can still be replaced. */
   const upgradeOrKeep = (stored: unknown, key: string): unknown => {
     try {
       return upgrade(stored, key, throwing);
@@ -191,6 +194,7 @@ export function withMigrations(
     // The runtime's shortcuts would pass over the migrations.
     patterns: { typed: null, exact: null },
     upgrade,
+    upgradeOrKeep,
     read: (stored, key, refuse) => values.read(upgrade(stored, key, refuse), key, refuse),
     write: (given, key, storedOf, refuse) => {
       const row = values.write(given, key, () => upgradeOrKeep(storedOf(), key), refuse);

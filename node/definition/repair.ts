@@ -1,5 +1,5 @@
 /**
- * The built-in transaction `$migrate`, which stores migrated rows, and corrects index entries.
+ * The built-in transaction `$migrate`, which stores rows as operations see them, and corrects index entries.
  *
  * It takes any keys, and changes no row as operations see it, so every writer may send it, and any number of
  * times. An index that it finds wrong becomes incomplete. A program cannot know that it has been given all keys,
@@ -9,7 +9,7 @@ import { type CollectionRules, collectionRules, type IndexState } from './indexe
 import { indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
 import { moveOfRow, movesOf } from './migrations.ts';
 import { collectionOfKey, keyIn } from './moves.ts';
-import { settingsValues } from './rows.ts';
+import { checkSettingsSize, settingsValues } from './rows.ts';
 import type { RunningCall } from './runtime.ts';
 import { sorted } from './stored.ts';
 import type { DataDeclaration } from './types.ts';
@@ -45,9 +45,7 @@ function repairRow(collection: RepairedCollection, id: string): void {
   // An index function may change its argument.
   const before = rules.storedEntries(id, sorted(upgraded));
   const after = rules.entriesFor(id, sorted(row));
-  // Entries follow from the stored row, so it gets its defaults if an index needs one.
-  if (after.some((entry, at) => entry !== before[at])) rows.set(key, row);
-  else if (upgraded !== stored) rows.set(key, upgraded);
+  if (row !== stored) rows.set(key, row);
   for (const [at, entry] of after.entries()) {
     const old = before[at] ?? null;
     const isOldLeft = old !== null && old !== entry && rows.get(old) === id;
@@ -82,8 +80,11 @@ function moveRow(collection: RepairedCollection, formerKey: string): void {
 function repairSettings(call: RunningCall, data: DataDeclaration): void {
   const invalid = (text: string): never => call.refuse('invalid-row', text);
   const stored = call.rows.get(settingsKey);
-  const upgraded = settingsValues(data, call.runtime).upgrade(stored, 'settings', invalid);
-  if (upgraded !== stored) call.rows.set(settingsKey, upgraded);
+  if (data.settings === undefined) return;
+  const settings = settingsValues(data, call.runtime).read(stored, 'settings', invalid);
+  if (settings === stored) return;
+  checkSettingsSize(settings, invalid);
+  call.rows.set(settingsKey, settings);
 }
 
 export function repairRows(call: RunningCall, data: DataDeclaration, keys: string[]): null {

@@ -151,6 +151,11 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
   };
 }
 
+export function checkSettingsSize(value: unknown, refuse: (text: string) => never): void {
+  if (!fitsBytes(JSON.stringify(value), settingsBytesMax))
+    refuse(`the settings can have at most ${settingsBytesMax} bytes`);
+}
+
 /** The settings' schema and migrations. */
 export function settingsValues(data: DataDeclaration, values: ValueFunctions): MigratedValues {
   const plain = storedValues(data.settings, 'settings', values);
@@ -176,8 +181,7 @@ function settingsOf(call: RunningCall, data: DataDeclaration) {
     get: taking(0, 'db.settings.get', () => read(stored())),
     set: taking(1, 'db.settings.set', (given: unknown) => {
       const value = write(given, 'settings', stored, invalid) ?? null;
-      if (!fitsBytes(JSON.stringify(value), settingsBytesMax))
-        invalid(`the settings can have at most ${settingsBytesMax} bytes`);
+      checkSettingsSize(value, invalid);
       call.rows.set(settingsKey, value);
     }),
   };

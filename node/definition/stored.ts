@@ -37,7 +37,7 @@ export function sorted(value: unknown): unknown {
   return Object.fromEntries(names.sort().map((name) => [name, sorted(value[name])]));
 }
 
-const sortedText = (value: unknown): string => JSON.stringify(sorted(value));
+export const sortedText = (value: unknown): string => JSON.stringify(sorted(value));
 
 /** A part of a schema's input that its output has changed, or lacks altogether. */
 type ChangedPart = {

@@ -63,7 +63,11 @@ async function withPlan<T>(
     });
   try {
     const sandbox = { executor, programPath, signal: session.signal };
-    const built = { sandbox, runtime: definitionRuntime(program) };
+    const built = {
+      sandbox,
+      runtime: definitionRuntime(program),
+      programId: hex(blobCid(program)),
+    };
     const prepared = await prepareDeployment(access, built, { onProgress }, rowCountMax);
     return await use(prepared, access);
   } finally {

@@ -14,10 +14,19 @@ import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
 import { askWithRows } from '../typed/reads.ts';
 import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
-import { type DeploymentPlan, planOf } from './plan.ts';
-import { type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
+import {
+  type DeploymentPlan,
+  droppedMigrations,
+  planOf,
+  unfinishedText,
+  uniqueDangers,
+} from './plan.ts';
+import { type RowSurvey, type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
 
-export type NewProgram = { readonly sandbox: TableSandbox; readonly runtime: number };
+export type NewProgram = Pick<OpenedVersion, 'programId'> & {
+  readonly sandbox: TableSandbox;
+  readonly runtime: number;
+};
 
 export type DeploymentTarget = Pick<TableAccess, 'latest'> & {
   /** Resolves when the new program is the table's, and returns a version that has it. */
@@ -72,10 +81,36 @@ async function migrate(
   if (cause !== null) throw unfinished(refusal || cause);
 }
 
+/** Operations have seen rows in their migrated form, so a definition without the migration would change them back. */
+async function unfinishedDangers(
+  version: OpenedVersion,
+  before: DefinitionOutline,
+  after: DefinitionOutline,
+  rowCountMax: number,
+): Promise<string[]> {
+  const dropped = droppedMigrations(before, after);
+  if (dropped.length === 0) return [];
+  const { migrated } = await version.withProgram((sandbox) =>
+    surveyRows(version, { sandbox, outline: before, canInspect: true }, { rowCountMax }),
+  );
+  return dropped
+    .filter((number) => migrated[number] !== undefined)
+    .map((number) => unfinishedText(before.migrations![number]!.text, migrated[number]!));
+}
+
+/**
+ * One key for each wrong index and each move. The program may take those for complete until a repair shows it
+ * otherwise, so these keys are sent before the second survey.
+ */
+function evidenceOf({ indexes, routes }: RowSurvey): string[] {
+  const moving = [...routes].filter(([route]) => new Set(route.split(' ')).size > 1);
+  return [...indexes, ...moving].flatMap(([, key]) => key ?? []);
+}
+
 /** Only reads. @param rowCountMax - Checks a sample of a larger table. */
 export async function prepareDeployment(
   access: Pick<TableAccess, 'latest'>,
-  { sandbox, runtime }: NewProgram,
+  { sandbox, runtime, programId }: NewProgram,
   options: DeploymentOptions = {},
   rowCountMax = Number.POSITIVE_INFINITY,
 ): Promise<PreparedDeployment> {
@@ -90,19 +125,21 @@ export async function prepareDeployment(
     onProgress: (done, total) => onProgress?.('checking', done, total),
   });
   const plan = planOf(before, outline, survey);
+  const dangers = [...plan.dangers];
+  if (programId !== version.programId)
+    dangers.push(
+      ...uniqueDangers(survey),
+      ...(await unfinishedDangers(version, before, outline, rowCountMax)),
+    );
   const run: PreparedDeployment['run'] = async (target) => {
-    if (plan.dangers.length > 0) throw new TableError('TABLE_DEPLOY_REFUSED', plan.dangers[0]!);
+    if (dangers.length > 0) throw new TableError('TABLE_DEPLOY_REFUSED', dangers[0]!);
     let installed = await target.install();
     if (installed.version === version.version && !plan.needsRepairs) return installed.version;
-    // An index whose function has changed gives wrong lists, until a repair shows the program that it is wrong.
-    const evidence = [...survey.indexes].flatMap(([index, key]) => {
-      const [name, own] = index.split('.') as [string, string];
-      return key !== null && before.indexes[name]?.includes(own) ? [key] : [];
-    });
+    const evidence = evidenceOf(survey);
     throwIfFailed(await sendRepairs(target.send, evidence));
     if (evidence.length > 0) installed = await target.latest({});
     await migrate(target, installed, program, before, options);
     return (await target.latest({})).version;
   };
-  return { ...plan, isWhole: survey.isWhole, run };
+  return { ...plan, dangers, isWhole: survey.isWhole, run };
 }

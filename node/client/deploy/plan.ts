@@ -37,6 +37,7 @@ function dangerText(danger: Danger, before: DefinitionOutline, after: Definition
   const { kind, subject } = danger;
   const rows = counted(danger.rows, 'row');
   const example = plainText(danger.example, exampleLengthMax);
+  const rejection = `the new definition rejects ${rows} of ${subject} (${example})`;
   switch (kind) {
     case 'stranded': {
       const added = lacking(Object.keys(after.indexes), Object.keys(before.indexes));
@@ -49,10 +50,20 @@ function dangerText(danger: Danger, before: DefinitionOutline, after: Definition
     }
     case 'erased':
       return erasedText(danger, example);
-    case 'mismatch':
-      return `the new definition rejects ${rows} of ${subject} (${example}); give a new field a default, or declare a migration { over: '${subject}', … } with fill, rename, or when and run`;
+    case 'displaced':
+      return `the private field ${subject} could no longer be opened in ${rows}, such as ${example}; keep the names of that field and of its collection`;
+    case 'schema':
+      return `${rejection}; give a new field a default, or declare a migration { over: '${subject}', … } with fill, rename, or when and run`;
+    case 'migration':
+      return `${rejection}; correct the migration, or delete it if it has finished earlier`;
+    case 'index':
+      return `${rejection}; let the index function return a shorter value, or null`;
+    case 'id':
+      return `${rejection}; ids cannot change, so keep their form, and choose a name that leaves room for them`;
+    case 'counter':
+      return `${rejection}; give the counter another name`;
     case 'duplicate':
-      return `the unique index ${subject} has a repeated value in ${rows}, such as ${example}; change or delete those rows first`;
+      return `the unique index ${subject} has a repeated value in ${rows}, such as ${example}; delete one of each pair, or change it under a definition without that index`;
     case 'collision':
       return `${rows} cannot move into ${subject}, because the id is taken, as in ${example}; delete one of the two rows first`;
   }
@@ -68,6 +79,34 @@ function outlineSteps(before: DefinitionOutline, after: DefinitionOutline): stri
     ...lacking(namesOf(after), namesOf(before)).map((name) => `add the ${kind} ${name}`),
     ...lacking(namesOf(before), namesOf(after)).map((name) => `remove the ${kind} ${name}`),
   ]);
+}
+
+/** The key of an id does not show the types of its parts. */
+function idDangers(before: DefinitionOutline, after: DefinitionOutline, survey: RowSurvey) {
+  return [...survey.routes.keys()].flatMap((route) => {
+    const [from, into] = route.split(' ') as [string, string];
+    const [old, next] = [before.idParts?.[from], after.idParts?.[into]];
+    if (old === undefined || next === undefined || `${old}` === `${next}`) return [];
+    return `the rows of ${from} have ids of the form [${old.join(', ')}]; keep those idParts`;
+  });
+}
+
+/** Until the first repair, the new program would trust the old entries, and could accept a repeated value. */
+export function uniqueDangers({ indexes, enforced }: RowSurvey): string[] {
+  return [...indexes.keys()]
+    .filter((index) => enforced.has(index))
+    .map((index) => `the values of the unique index ${index} change; give the index a new name`);
+}
+
+/** The numbers of the installed migrations that the new definition lacks. */
+export function droppedMigrations(before: DefinitionOutline, after: DefinitionOutline): number[] {
+  return (before.migrations ?? []).flatMap(({ text }, number) =>
+    after.migrations?.some((one) => one.text === text) ? [] : [number],
+  );
+}
+
+export function unfinishedText(text: string, rows: number): string {
+  return `the installed migration "${text}" has not been stored in ${counted(rows, 'row')}; keep it until a deployment has finished, or abandon it with \`anwansi table configure\``;
 }
 
 export function planOf(
@@ -86,7 +125,10 @@ export function planOf(
   const { oldEntryCount } = survey;
   const cleanup =
     oldEntryCount > 0 ? [`delete ${counted(oldEntryCount, 'row')} of former indexes`] : [];
-  const repairs = [...migrations, ...builds, ...cleanup];
+  const defaults = [...survey.defaulted].map(
+    ([name, rows]) => `store the new defaults of ${name}: ${counted(rows, 'row')}`,
+  );
+  const repairs = [...migrations, ...defaults, ...builds, ...cleanup];
   const known = [...collectionsOf(before), ...(before.migrations ?? []).map(({ from }) => from)];
   // Rows that the installed program cannot reach either must not block every later deployment.
   const isOld = ({ kind, subject }: Danger): boolean =>
@@ -96,7 +138,10 @@ export function planOf(
   const dangers = [...survey.dangers.values()];
   return {
     steps: [...outlineSteps(before, after), ...repairs],
-    dangers: textsOf(dangers.filter((danger) => !isOld(danger))),
+    dangers: [
+      ...textsOf(dangers.filter((danger) => !isOld(danger))),
+      ...idDangers(before, after, survey),
+    ],
     warnings: textsOf(dangers.filter(isOld)),
     needsRepairs: repairs.length > 0 || survey.isMovePending,
   };

@@ -17,7 +17,13 @@ export type SurveyedProgram = {
   readonly canInspect: boolean;
 };
 
-export type DangerKind = 'stranded' | 'erased' | 'mismatch' | 'duplicate' | 'collision';
+export type DangerKind =
+  | 'stranded'
+  | 'erased'
+  | 'displaced'
+  | 'duplicate'
+  | 'collision'
+  | NonNullable<RowFindings['failedAt']>;
 
 /** `subject` names a collection, a field or an index. `example` is about one of the rows. */
 export type Danger = {
@@ -33,6 +39,12 @@ export type RowSurvey = {
   readonly migrated: number[];
   /** The indexes that are not right and complete, as COLLECTION.INDEX, each with a key that shows that, if any. */
   readonly indexes: Map<string, string | null>;
+  /** The unique indexes that the new program would take for complete. */
+  readonly enforced: Set<string>;
+  /** How many rows of each collection lack a default. */
+  readonly defaulted: Map<string, number>;
+  /** For each pair `FROM INTO` of a present and a future collection, the key of one row. */
+  readonly routes: Map<string, string>;
   /** Whether the table has the index state of a former collection, so that its move is pending. */
   isMovePending: boolean;
   /** How many index entries belong to no declared index. */
@@ -91,15 +103,19 @@ function addFindings(survey: RowSurvey, share: ShareRows, key: string, found: Ro
     const path = unknownField.map((part) => (typeof part === 'number' ? '*' : part));
     addDanger(survey, 'erased', [name, ...path].join('.'), key);
   }
-  if (found.mismatch !== undefined) addDanger(survey, 'mismatch', name, found.mismatch);
+  if (found.mismatch !== undefined) addDanger(survey, found.failedAt!, name, found.mismatch);
+  if (found.displacedField !== undefined)
+    addDanger(survey, 'displaced', `${nameOf(key)}.${found.displacedField}`, key);
+  if (!found.isStranded && !key.startsWith('_')) survey.routes.set(`${nameOf(key)} ${name}`, key);
   if (share.taken?.has(to)) addDanger(survey, 'collision', name, to);
   share.taken?.add(to);
-  for (const index of incomplete) {
-    const subject = `${key.slice(indexStatePrefix.length)}.${index}`;
+  const subjectOf = (index: string): string => `${key.slice(indexStatePrefix.length)}.${index}`;
+  for (const subject of incomplete.map(subjectOf))
     if (!survey.indexes.has(subject)) survey.indexes.set(subject, null);
-  }
+  for (const index of found.enforced ?? []) survey.enforced.add(subjectOf(index));
+  if (found.lacksDefaults) survey.defaulted.set(name, (survey.defaulted.get(name) ?? 0) + 1);
   for (const number of migrations) survey.migrated[number] = (survey.migrated[number] ?? 0) + 1;
-  if (migrations.length > 0) share.repairs.add(key);
+  if (migrations.length > 0 || found.lacksDefaults) share.repairs.add(key);
   for (const entry of entries) {
     const other = share.wanted.get(entry);
     if (other !== undefined && other.id !== id)
@@ -119,7 +135,9 @@ function compareEntries(survey: RowSurvey, share: ShareRows, { indexes }: Defini
   };
   for (const [entry, { key, id }] of wanted)
     if (stored.get(entry) !== quoted(id)) addWrong(entry, key);
-  for (const entry of stored.keys()) if (!wanted.has(entry)) addWrong(entry, entry);
+  // The row that should have a unique entry may be deleted before its repair.
+  for (const [entry, id] of stored)
+    if (!wanted.has(entry) || quoted(wanted.get(entry)!.id) !== id) addWrong(entry, entry);
 }
 
 async function inspect(
@@ -151,6 +169,9 @@ export async function surveyRows(
     dangers: new Map(),
     migrated: [],
     indexes: new Map(),
+    enforced: new Set(),
+    defaulted: new Map(),
+    routes: new Map(),
     isMovePending: false,
     oldEntryCount: 0,
     isWhole,

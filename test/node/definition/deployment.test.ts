@@ -153,6 +153,11 @@ describe('a dangerous change is refused, and the table stays as it was', () => {
       accounts(Old, {}, over({ when: () => true, run: (row: Untyped) => row.a.b })),
       'fails on accounts:',
     ],
+    [
+      'a migration that makes a row too large',
+      accounts(Old, {}, over({ fill: { note: () => 'x'.repeat(17_000) } })),
+      'at most 16384 bytes',
+    ],
     ['a rename onto a field', accounts(Old, {}, over({ rename: { town: 'euros' } })), 'has both'],
     [
       'a move that leaves rows behind',
@@ -301,6 +306,78 @@ test('while a move is pending, nothing that needs all rows can run', async () =>
   await expect(table.write(['customers', 'insert', 'a/1%', row])).rejects.toThrow('row-exists');
   await scene.deploy(moved);
   for (const call of needingAll) await call();
+});
+
+test('a new default is stored, so that a later one changes no row', async () => {
+  const scene = await filled();
+  const withCurrency = (code: string) => {
+    const Account = v.object({ ...Old.entries, currency: v.optional(v.string(), code) });
+    return define({ rows: { accounts: collection(Account, { byTown }) } });
+  };
+  const { steps } = await scene.deploy(withCurrency('EUR'));
+  expect(steps).toEqual(['store the new defaults of accounts: 3 rows']);
+  await scene.deploy(withCurrency('USD'));
+  expect(scene.rows()['accounts:a%2F1%25']).toMatchObject({ currency: 'EUR' });
+});
+
+test('a migration cannot be dropped before all its rows are stored', async () => {
+  const scene = await filled();
+  const rows = { accounts: collection(Old, { byTown }) };
+  const filling = define({ rows, migrations: [{ over: 'accounts', fill: { note: () => 'x' } }] });
+  await scene.install(filling);
+  await expect(scene.deploy(first)).rejects.toThrow('has not been stored in 3 rows');
+  await scene.deploy(filling);
+  await scene.deploy(first);
+});
+
+test('a private field keeps its row and its name, unless it is removed', async () => {
+  const withRows = (name: string, migrations: unknown[]) =>
+    define({ rows: { [name]: collection(v.looseObject({})) }, migrations });
+  const scene = await deploymentScene(withRows('loans', []));
+  await scene.table.write(['loans', 'set', 'x', { amount: { hash: 'a'.repeat(64) }, a: 1 }]);
+  for (const next of [
+    withRows('debts', [{ from: 'loans', into: 'debts' }]),
+    withRows('loans', [{ over: 'loans', rename: { amount: 'sum' } }]),
+  ])
+    await expect(scene.deploy(next)).rejects.toThrow('private field loans.amount');
+  await scene.deploy(withRows('loans', [{ over: 'loans', rename: { a: 'b' } }]));
+  await scene.deploy(withRows('loans', [{ over: 'loans', remove: ['amount'] }]));
+});
+
+test('the parts of stored ids keep their types', async () => {
+  const withParts = (type: 'string' | 'number') =>
+    define({ rows: { lines: collection(v.number(), {}, { idParts: ['string', type] }) } });
+  const scene = await deploymentScene(withParts('string'));
+  await scene.deploy(withParts('number'));
+  await scene.table.write(['lines', 'set', ['a', 3], 1]);
+  await expect(scene.deploy(withParts('string'))).rejects.toThrow('keep those idParts');
+});
+
+describe('a unique index with another function', () => {
+  const uniqueBy = (field: string) => {
+    const one = { group: (row: Untyped) => row[field], unique: true };
+    return define({ rows: { users: collection(v.looseObject({}), { one }) } });
+  };
+  const withUsers = async () => {
+    const scene = await deploymentScene(uniqueBy('old'));
+    await scene.table.write(['users', 'set', 'x', { old: '1', next: '2' }]);
+    await scene.table.write(['users', 'set', 'y', { old: '3', next: '1' }]);
+    return scene;
+  };
+
+  test('needs another name', async () => {
+    await expect((await withUsers()).deploy(uniqueBy('next'))).rejects.toThrow('a new name');
+  });
+
+  test('loses a wrong entry even if the row that should have it is deleted', async () => {
+    const scene = await withUsers();
+    const next = uniqueBy('next');
+    await scene.install(next);
+    let sent = 0;
+    const beforeSend = async () => ++sent === 2 && scene.table.write(['users', 'delete', 'y']);
+    await scene.deploy(next, { beforeSend });
+    expect(Object.keys(scene.rows()).sort()).toEqual(['_indexes:users', 'users.one:2/', 'users:x']);
+  });
 });
 
 test('any writer can send repairs, which harm nothing, but only an owner can finish', async () => {

@@ -1,5 +1,9 @@
 /** A table in memory to which definitions are deployed, with control over what happens between the pieces. */
-import { emptyState, memoryAccess } from '../../../node/authoring/memory-table/memory-access.ts';
+import {
+  emptyState,
+  type MemoryProgram,
+  memoryAccess,
+} from '../../../node/authoring/memory-table/memory-access.ts';
 import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
 import { prepareDeployment } from '../../../node/client/deploy/deploy.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
@@ -17,19 +21,27 @@ type Interference = {
 
 export async function deploymentScene(first: TableDefinition) {
   const [owner, stranger] = [0, 1].map((number) => devAccount(number).publicKey);
-  const state = emptyState(owner!, await sourceProgram(first), Date.UTC(2027, 0, 1));
+  const programs = new Map<TableDefinition, MemoryProgram>();
+  const programOf = async (definition: TableDefinition) => {
+    if (!programs.has(definition)) programs.set(definition, await sourceProgram(definition));
+    return programs.get(definition)!;
+  };
+  const prepare = async (definition: TableDefinition, options = {}) => {
+    const program = await programOf(definition);
+    return prepareDeployment(access, { ...program, programId: program }, options);
+  };
+  const state = emptyState(owner!, await programOf(first), Date.UTC(2027, 0, 1));
   const access = memoryAccess(state, owner!);
   const clientOf = (own: TableDefinition): Untyped => typedClient(own, access);
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
-    const program = await sourceProgram(definition);
     const { rowsPerShare = 1_000_000 } = own;
-    const { run, ...plan } = await prepareDeployment(access, program, { rowsPerShare });
+    const { run, ...plan } = await prepare(definition, { rowsPerShare });
     let queue: Promise<unknown> = Promise.resolve();
     await run({
       latest: access.latest,
       install: async () => {
         await own.beforeInstall?.();
-        state.program = program;
+        state.program = await programOf(definition);
         return access.latest({});
       },
       send: (line) => {
@@ -49,11 +61,10 @@ export async function deploymentScene(first: TableDefinition) {
     table: clientOf(first),
     clientOf,
     deploy,
-    plan: async (definition: TableDefinition) =>
-      prepareDeployment(access, await sourceProgram(definition)),
+    plan: prepare,
     /** As `table configure` does, without any check. */
     install: async (definition: TableDefinition) => {
-      state.program = await sourceProgram(definition);
+      state.program = await programOf(definition);
       return clientOf(definition);
     },
     rows: (): Record<string, unknown> =>
