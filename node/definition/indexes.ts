@@ -46,6 +46,7 @@ export type CollectionRules = {
   /** A stored row after its migrations, without defaults. `applied` gets their numbers. */
   readonly upgrade: (key: string, stored: unknown, applied?: number[]) => unknown;
   readonly unknownField: StoredValues['unknownField'];
+  readonly sortedCopy: StoredValues['sortedCopy'];
   /** What an operation sees of a stored row. Refuses the call if the row does not have its type. */
   readonly read: (key: string, stored: unknown) => unknown;
   /** The row to store for what an operation has given. `storedOf` returns the row that it replaces, or null. */
@@ -122,6 +123,7 @@ export function collectionRules(
     patterns,
     upgrade: (key, stored, applied) => upgrade(stored, key, invalid, applied),
     unknownField,
+    sortedCopy: plain.sortedCopy,
     read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),

@@ -8,7 +8,7 @@ import { collectionOfKey, keyIn } from './moves.ts';
 import type { Refuser } from './refusals.ts';
 import { checkSettingsSize, settingsValues } from './rows.ts';
 import type { RunningCall } from './runtime.ts';
-import { sorted, sortedText } from './stored.ts';
+import { sortedText } from './stored.ts';
 import type { DataDeclaration } from './types.ts';
 
 /** A row that suits the definition, and has no entry, has none of these fields. */
@@ -99,7 +99,7 @@ function inspectRow(
   if (displaced !== undefined) found.displacedField = displaced;
   const row = inspectValue(call, rules, { key, upgraded }, found);
   // An index function or a schema may change its argument.
-  const copy = rules.hasIndexes ? sorted(row) : null;
+  const copy = rules.hasIndexes ? rules.sortedCopy(row) : null;
   rules.parse(key, row, () => upgraded);
   found.failedAt = 'index';
   const entries = rules.entriesFor(id!, copy).filter((entry) => entry !== null);

@@ -14,6 +14,8 @@ type Refusing = (text: string) => never;
 /** `number` is the position in the definition's list. */
 type RowStep = {
   readonly number: number;
+  /** Saves the fuel for finding the id. */
+  readonly ignoresId?: true;
   readonly when: (row: OldRow, id: never) => unknown;
   readonly run: (row: OldRow, id: never) => unknown;
 };
@@ -112,11 +114,15 @@ function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
   const hasAny = (names: readonly string[]) => (row: unknown) =>
     isRecord(row) && names.some((name) => Object.hasOwn(row, name));
   if ('rename' in change)
-    return { when: hasAny(Object.keys(change.rename)), run: (row) => renamed(row, change.rename) };
+    return {
+      when: hasAny(Object.keys(change.rename)),
+      run: (row) => renamed(row, change.rename),
+      ignoresId: true,
+    };
   if ('remove' in change) {
     const isKept = ([name]: [string, unknown]): boolean => !change.remove.includes(name);
     const run = (row: OldRow): unknown => Object.fromEntries(Object.entries(row).filter(isKept));
-    return { when: hasAny(change.remove), run };
+    return { when: hasAny(change.remove), run, ignoresId: true };
   }
   const missing = (row: OldRow): string[] =>
     Object.keys(change.fill).filter((name) => !Object.hasOwn(row, name) || row[name] === undefined);
@@ -151,18 +157,19 @@ export function withMigrations(
   );
   if (steps.length === 0) return { ...values, upgrade: unchanged, upgradeOrKeep: unchanged };
   const nameOf = ({ number }: RowStep): string => `"${migrationText(migrations[number]!)}"`;
-  const calling = (step: RowStep, name: 'when' | 'run', row: unknown, key: string) => {
+  const { sortedCopy } = values;
+  const resultOf = (
+    refuse: Refusing,
+    step: RowStep,
+    name: 'when' | 'run',
+    row: unknown,
+    key: string,
+  ) => {
     try {
-      return { result: step[name](row, idAt(key) as never) };
+      return step[name](row, (step.ignoresId ? undefined : idAt(key)) as never);
     } catch (thrown) {
-      return {
-        failure: `the migration ${nameOf(step)} fails on ${key}: ${Object(thrown).message}`,
-      };
+      return refuse(`the migration ${nameOf(step)} fails on ${key}: ${Object(thrown).message}`);
     }
-  };
-  const resultOf = (refuse: Refusing, ...call: Parameters<typeof calling>): unknown => {
-    const { result, failure } = calling(...call);
-    return failure === undefined ? result : refuse(failure);
   };
   const checkCurrent = (row: unknown, key: string, refuse: Refusing): void => {
     for (const step of steps)
@@ -175,7 +182,7 @@ export function withMigrations(
     for (const step of steps) {
       if (!resultOf(refuse, step, 'when', row, key)) continue;
       row =
-        sorted(resultOf(refuse, step, 'run', sorted(row), key)) ??
+        sortedCopy(resultOf(refuse, step, 'run', row === stored ? sortedCopy(row) : row, key)) ??
         refuse(`the migration ${nameOf(step)} returns no row for ${key}`);
       applied?.push(step.number);
     }
@@ -198,7 +205,7 @@ export function withMigrations(
     read: (stored, key, refuse) => values.read(upgrade(stored, key, refuse), key, refuse),
     write: (given, key, storedOf, refuse) => {
       const row = values.write(given, key, () => upgradeOrKeep(storedOf(), key), refuse);
-      if (row != null) checkCurrent(sorted(row), key, refuse);
+      if (row != null) checkCurrent(sortedCopy(row), key, refuse);
       return row;
     },
   };

@@ -11,17 +11,20 @@ import { moveOfRow, movesOf } from './migrations.ts';
 import { collectionOfKey, keyIn } from './moves.ts';
 import { checkSettingsSize, settingsValues } from './rows.ts';
 import type { RunningCall } from './runtime.ts';
-import { sorted } from './stored.ts';
 import type { DataDeclaration } from './types.ts';
-import { type CollectionUpkeep, deleteFormer, takenText, upkeepOf } from './upkeep.ts';
+import { deleteFormer, takenText, upkeepOf } from './upkeep.ts';
 
-type RepairedCollection = CollectionUpkeep & {
+type RepairedCollection = {
+  /** The indexes that this call has marked as incomplete. */
+  readonly marked: Set<string>;
   readonly call: RunningCall;
   readonly name: string;
   readonly rules: CollectionRules;
 };
 
-function markIncomplete({ call: { rows }, name }: RepairedCollection, index: string): void {
+function markIncomplete({ call: { rows }, name, marked }: RepairedCollection, index: string): void {
+  if (marked.has(index)) return;
+  marked.add(index);
   const state = rows.get(indexStatePrefix + name) as IndexState;
   if (state[index]?.built)
     rows.set(indexStatePrefix + name, { ...state, [index]: { ...state[index], built: 0 } });
@@ -42,10 +45,11 @@ function repairRow(collection: RepairedCollection, id: string): void {
   if (stored === null) return;
   const upgraded = rules.upgrade(key, stored);
   const row = rules.read(key, upgraded);
-  // An index function may change its argument.
-  const before = rules.storedEntries(id, sorted(upgraded));
-  const after = rules.entriesFor(id, sorted(row));
   if (row !== stored) rows.set(key, row);
+  if (!rules.hasIndexes) return;
+  // An index function may change its argument.
+  const after = rules.entriesFor(id, rules.sortedCopy(row));
+  const before = row === upgraded ? after : rules.storedEntries(id, upgraded);
   for (const [at, entry] of after.entries()) {
     const old = before[at] ?? null;
     const isOldLeft = old !== null && old !== entry && rows.get(old) === id;
@@ -67,13 +71,14 @@ function repairEntry(collection: RepairedCollection, index: string, key: string)
   markIncomplete(collection, index);
 }
 
-function moveRow(collection: RepairedCollection, formerKey: string): void {
+function moveRow(collection: RepairedCollection, formerKey: string, stored: unknown): void {
   const { call, name, rules } = collection;
   const key = keyIn(name, formerKey);
   const id = isStorable(key) ? rules.ids.textOfKey(key) : null;
   if (id === null) call.refuse('invalid-row', `${formerKey} has no valid id of ${name}`);
-  collection.moveIn(id!);
-  if (call.rows.get(formerKey) !== null) call.refuse('row-exists', key);
+  if (call.rows.get(key) !== null) call.refuse('row-exists', key);
+  deleteFormer(call, collectionOfKey(formerKey), formerKey);
+  call.rows.set(key, stored);
   repairRow(collection, id!);
 }
 
@@ -93,9 +98,8 @@ export function repairRows(call: RunningCall, data: DataDeclaration, keys: strin
   const open = (name: string): RepairedCollection => {
     if (!opened.has(name)) {
       const rules = collectionRules(data, name, call.refuse, call.runtime);
-      const upkeep = upkeepOf(call, name, rules);
-      upkeep.updateState();
-      opened.set(name, { ...upkeep, call, name, rules });
+      upkeepOf(call, name, rules).updateState();
+      opened.set(name, { call, name, rules, marked: new Set() });
     }
     return opened.get(name)!;
   };
@@ -112,7 +116,7 @@ export function repairRows(call: RunningCall, data: DataDeclaration, keys: strin
     } else if (moves.some(({ from }) => from === name)) {
       const into = index === undefined ? moveOfRow(moves, name, stored)?.into : null;
       if (into === null) deleteFormer(call, name, key);
-      else if (into !== undefined) moveRow(open(into), key);
+      else if (into !== undefined) moveRow(open(into), key, stored);
     }
   }
   return null;

@@ -93,6 +93,8 @@ function textsAt(row: unknown, [name, ...rest]: FieldPath): string[] {
 
 export type StoredValues = {
   readonly patterns: SchemaPatterns;
+  /** Like `sorted`, but in compiled code if a table could store the value. */
+  readonly sortedCopy: (value: unknown) => unknown;
   /** Returns a stored value with its defaults, and never changes its argument. */
   readonly read: (stored: unknown, key: string, refuse: (text: string) => never) => unknown;
   /** Returns the value to store. `storedOf` returns the value that it replaces, or null. */
@@ -214,5 +216,10 @@ export function storedValues(
     return dropped[0] ?? null;
   };
 
-  return { patterns, read, write, unknownField };
+  const sortedCopy = (value: unknown): unknown => {
+    const text = textOf(value);
+    return text === null ? sorted(value) : JSON.parse(text);
+  };
+
+  return { patterns, sortedCopy, read, write, unknownField };
 }

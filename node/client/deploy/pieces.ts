@@ -9,7 +9,7 @@ const pieceKeyCountMax = 120;
 /** A message has up to 16 KiB. */
 const pieceBytesMax = 15_000;
 /** Other writers wait for at most this many pieces. */
-const sentPieceCountMax = 8;
+const sentPieceCountMax = 4;
 
 export type SendRepair = (line: TableMessage) => Promise<Pick<SentCall, 'cause' | 'refusal'>>;
 export type FailedRepair = { readonly key: string; readonly reason: string };
