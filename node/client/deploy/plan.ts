@@ -3,7 +3,7 @@ import { counted, plainText } from '../../base/text.ts';
 import type { DefinitionOutline } from '../../definition/program.ts';
 import type { Danger, RowSurvey } from './survey.ts';
 
-/** The texts can contain a user's keys, and are not yet safe for a terminal. */
+/** The strings can contain a user's keys, and are not yet safe for a terminal. */
 export type DeploymentPlan = {
   readonly steps: readonly string[];
   /** Each says what to declare. */
@@ -85,7 +85,8 @@ function outlineSteps(before: DefinitionOutline, after: DefinitionOutline): stri
 function idDangers(before: DefinitionOutline, after: DefinitionOutline, survey: RowSurvey) {
   return [...survey.routes.keys()].flatMap((route) => {
     const [from, into] = route.split(' ') as [string, string];
-    const [old, next] = [before.idParts?.[from], after.idParts?.[into]];
+    const old = before.idParts?.[from];
+    const next = after.idParts?.[into];
     if (old === undefined || next === undefined || `${old}` === `${next}`) return [];
     return `the rows of ${from} have ids of the form [${old.join(', ')}]; keep those idParts`;
   });

@@ -20,7 +20,8 @@ type Interference = {
 };
 
 export async function deploymentScene(first: TableDefinition) {
-  const [owner, stranger] = [0, 1].map((number) => devAccount(number).publicKey);
+  const owner = devAccount(0).publicKey;
+  const stranger = devAccount(1).publicKey;
   const programs = new Map<TableDefinition, MemoryProgram>();
   const programOf = async (definition: TableDefinition) => {
     if (!programs.has(definition)) programs.set(definition, await sourceProgram(definition));
@@ -30,8 +31,8 @@ export async function deploymentScene(first: TableDefinition) {
     const program = await programOf(definition);
     return prepareDeployment(access, { ...program, programId: program }, options);
   };
-  const state = emptyState(owner!, await programOf(first), Date.UTC(2027, 0, 1));
-  const access = memoryAccess(state, owner!);
+  const state = emptyState(owner, await programOf(first), Date.UTC(2027, 0, 1));
+  const access = memoryAccess(state, owner);
   const clientOf = (own: TableDefinition): Untyped => typedClient(own, access);
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
     const { rowsPerShare = 1_000_000 } = own;
@@ -57,7 +58,7 @@ export async function deploymentScene(first: TableDefinition) {
   };
   return {
     access,
-    stranger: memoryAccess(state, stranger!),
+    stranger: memoryAccess(state, stranger),
     table: clientOf(first),
     clientOf,
     deploy,
