@@ -107,7 +107,10 @@ function handlersFor(
     derived.count = 0;
   };
   const newId = taking(0, 'newId', () => {
-    demand(derived.number === call.number, 'newId needs a signed call, or a call with an id');
+    demand(
+      derived.number === call.number,
+      'newId needs a signed call, or a call with an id: pass { id, createdMs } after the input',
+    );
     const text = JSON.stringify(['row id', derived.origin, derived.count++]);
     return hashJson(text).slice(0, digestLength);
   });

@@ -6,7 +6,7 @@
  */
 import { isRecord } from './checks.ts';
 import { patternsOf, type SchemaPatterns, type ValuePattern } from './patterns.ts';
-import { type TypeCheck, typeCheckOf } from './schema-types.ts';
+import { partsOf, type TypeCheck, typeCheckOf } from './schema-types.ts';
 import { issueText, probe, schemaRunOf } from './schemas.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
@@ -91,6 +91,16 @@ function textsAt(row: unknown, [name, ...rest]: FieldPath): string[] {
   return isPlain(row) ? textsAt(fieldOf(row, name), rest) : [];
 }
 
+/** A required field that was renamed makes a schema fail, so its output cannot show the old name. */
+function undeclaredField(schema: StandardSchema, value: unknown): FieldPath | null {
+  const { type, entries, shape, catchall } = partsOf(schema);
+  const fields = entries ?? shape;
+  const isClosed = (type === 'object' || type === 'strict_object') && catchall === undefined;
+  if (!isClosed || fields === undefined || !isRecord(value)) return null;
+  const name = Object.keys(value).find((one) => !Object.hasOwn(fields, one));
+  return name === undefined ? null : [name];
+}
+
 export type StoredValues = {
   readonly patterns: SchemaPatterns;
   /** Like `sorted`, but in compiled code if a table could store the value. */
@@ -104,7 +114,7 @@ export type StoredValues = {
     storedOf: () => unknown,
     refuse: (text: string) => never,
   ) => unknown;
-  /** The path of a field that the schema does not know, in a value that it accepts. */
+  /** The path of a field that the schema does not know. In a value that it rejects, only at the top level. */
   readonly unknownField: (stored: unknown) => FieldPath | null;
 };
 
@@ -210,7 +220,8 @@ export function storedValues(
 
   const unknownField: StoredValues['unknownField'] = (stored) => {
     const result = matches(stored, patterns.typed) ? null : run(sorted(stored));
-    if (result === null || result.issues !== undefined) return null;
+    if (result === null) return null;
+    if (result.issues !== undefined) return undeclaredField(schema!, stored);
     const dropped: FieldPath[] = [];
     merged(stored, result.value, ({ path, isDropped }) => isDropped && dropped.push(path) > 0);
     return dropped[0] ?? null;

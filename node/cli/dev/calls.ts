@@ -95,8 +95,10 @@ async function printRecord(
   }
   const isPlain = ({ reason, log }: ShownCall): number =>
     Number(reason === null && log.length === 0);
-  const more = calls.length - shownCountMax;
-  const sorted = more > 0 ? calls.toSorted((a, b) => isPlain(a) - isPlain(b)) : calls;
+  // A deployment has printed its plan already.
+  const own = calls.filter((call) => call.operation !== '$migrate' || !isPlain(call));
+  const more = own.length - shownCountMax;
+  const sorted = more > 0 ? own.toSorted((a, b) => isPlain(a) - isPlain(b)) : own;
   for (const call of sorted.slice(0, shownCountMax))
     printEvent(context, { event: 'call', ...call }, linesOf(call));
   if (more > 0) printSummary(`and ${counted(more, 'more call')}`);

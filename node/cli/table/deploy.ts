@@ -35,6 +35,8 @@ export type Deployed = {
 
 /** Rows are stored in the order of a hash, so the first ones are a fair sample. */
 const sampledRowCount = 20_000;
+/** Fewer rows take about a second, and need no progress. */
+const shownRowCountMin = 1_000;
 /** Enough for a piece of large rows with a slow schema. */
 const pieceFuel = 2n ** 28n;
 /** The node that answers a read can lag behind the one that has reported the installation. */
@@ -55,12 +57,15 @@ async function withPlan<T>(
   const programPath = await executor.files.write(program);
   let display: Progress | undefined;
   const startedAt = performance.now();
-  const onProgress: DeploymentOptions['onProgress'] = (stage, done, total) =>
-    (display ??= output.progress()).show({
-      state: `${stage} the rows`,
+  const onProgress: DeploymentOptions['onProgress'] = (stage, done, total) => {
+    if (total < shownRowCountMin) return;
+    display ??= output.progress();
+    display.show({
+      state: stage,
       elapsedMs: performance.now() - startedAt,
-      subtasks: { done, total, name: 'rows' },
+      subtasks: { done, total, name: 'rows and index entries' },
     });
+  };
   try {
     const sandbox = { executor, programPath, signal: session.signal };
     const built = {

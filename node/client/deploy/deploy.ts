@@ -128,7 +128,8 @@ export async function prepareDeployment(
   const dangers = [...plan.dangers];
   if (programId !== version.programId)
     dangers.push(
-      ...uniqueDangers(survey),
+      // A row that is rejected has no entries, so every index would seem to change.
+      ...(dangers.length === 0 ? uniqueDangers(survey) : []),
       ...(await unfinishedDangers(version, before, outline, rowCountMax)),
     );
   const run: PreparedDeployment['run'] = async (target) => {

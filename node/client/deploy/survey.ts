@@ -103,7 +103,10 @@ function addFindings(survey: RowSurvey, share: ShareRows, key: string, found: Ro
     const path = unknownField.map((part) => (typeof part === 'number' ? '*' : part));
     addDanger(survey, 'erased', [name, ...path].join('.'), key);
   }
-  if (found.mismatch !== undefined) addDanger(survey, found.failedAt!, name, found.mismatch);
+  // A row with a field that the schema lacks probably needs a rename, which also ends the mismatch.
+  const isExplained = unknownField !== undefined && found.failedAt === 'schema';
+  if (found.mismatch !== undefined && !isExplained)
+    addDanger(survey, found.failedAt!, name, found.mismatch);
   if (found.displacedField !== undefined)
     addDanger(survey, 'displaced', `${nameOf(key)}.${found.displacedField}`, key);
   if (!found.isStranded && !key.startsWith('_')) survey.routes.set(`${nameOf(key)} ${name}`, key);

@@ -237,7 +237,7 @@ test('a collection can be split or deleted, and the settings are migrated', asyn
       { from: 'accounts', into: null },
     ],
   };
-  await expect(scene.deploy(define(data))).rejects.toThrow('rejects 1 row of settings');
+  await expect(scene.deploy(define(data))).rejects.toThrow('the field settings.rate');
   const renaming = { over: 'settings', rename: { rate: 'percent' } };
   await scene.deploy(define({ ...data, migrations: [...data.migrations, renaming] }));
   expect(scene.rows()).toEqual({
@@ -306,6 +306,15 @@ test('while a move is pending, nothing that needs all rows can run', async () =>
   await expect(table.write(['customers', 'insert', 'a/1%', row])).rejects.toThrow('row-exists');
   await scene.deploy(moved);
   for (const call of needingAll) await call();
+});
+
+test('a required field that was renamed is reported once, by its old name', async () => {
+  const one = { group: (row: Untyped) => row.euros, unique: true };
+  const scene = await filled(3, define({ rows: { accounts: collection(Old, { one }) } }));
+  const renamed = collection(v.object({ euros: v.number(), city: v.string() }), { one });
+  expect((await scene.plan(define({ rows: { accounts: renamed } }))).dangers).toEqual([
+    expect.stringContaining("rename: { town: 'NEW' }"),
+  ]);
 });
 
 test('a new default is stored, so that a later one changes no row', async () => {
