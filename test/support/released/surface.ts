@@ -43,7 +43,7 @@ async function exportsOf(root: string): Promise<readonly Row[]> {
     if (/\*|worker/.test(entry)) continue;
     for (const [name, value] of Object.entries(await import(join(root, file)))) {
       const isConstant = !['function', 'object'].includes(typeof value);
-      rows.push([`export ${entry} ${name}`, isConstant ? `${value}` : typeof value]);
+      rows.push([`export ${entry} ${name}`, isConstant ? String(value) : typeof value]);
     }
     for (const name of exportedTypes(join(root, file))) rows.push([`type ${entry} ${name}`, '']);
   }
