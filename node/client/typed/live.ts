@@ -68,6 +68,13 @@ type Watcher = {
   wake: () => void;
 };
 
+/** The client runs on Node 20, which cannot return a promise together with its `resolve`. */
+function wakeUp(): { readonly promise: Promise<void>; readonly resolve: () => void } {
+  let resolve!: () => void;
+  const promise = new Promise<void>((own) => (resolve = own));
+  return { promise, resolve };
+}
+
 /** A node's errors are typed. Any other is a mistake of the caller, which no retry can fix. */
 const isMistake = (failure: unknown): boolean =>
   failure !== null && !(failure instanceof ProtocolError);
@@ -126,7 +133,7 @@ type RoundLoop = { readonly wake: () => void; readonly stop: () => void };
 function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): RoundLoop {
   const stopping = new AbortController();
   const { signal } = stopping;
-  let woken = Promise.withResolvers<void>();
+  let woken = wakeUp();
   /** The request for a hint. It stays valid as long as rounds find nothing new. */
   let listening: AbortController | null = null;
   /** The hints since the last one that a round has confirmed. */
@@ -152,7 +159,7 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
     const opened = withSharedView(await access.latest({ signal, minVersion }));
     minVersion = opened.version;
     // This round also serves the watchers that have started meanwhile.
-    woken = Promise.withResolvers();
+    woken = wakeUp();
     const current = [...watchers];
     const hasNews = await refresh(access, opened, current);
     if (hasNews) falseHints = 0;
@@ -160,7 +167,7 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
   };
   const run = async (): Promise<void> => {
     while (!signal.aborted) {
-      woken = Promise.withResolvers();
+      woken = wakeUp();
       await round().catch((error: unknown) => {
         for (const watcher of signal.aborted ? [] : watchers) {
           watcher.failure = error;
@@ -213,7 +220,7 @@ async function* answersOf(
         : { ...last.outcome, version: last.version, timeMs: last.timeMs, isStale };
       continue;
     }
-    const woken = Promise.withResolvers<void>();
+    const woken = wakeUp();
     watcher.wake = woken.resolve;
     await (isStale ? woken.promise : withTimeout(woken.promise, leftMs, () => undefined));
   }
