@@ -159,7 +159,9 @@ function handlersFor(
       case 'signed':
         return (message, plain) => {
           const shared = { db, table: plain.table, timeMs: plain.timeMs, refuse, emit, newId };
-          deriveIdsFrom(message.signed);
+          // A relay could change any part of the message that the signature does not cover.
+          const { kind, publicKey, deadlineMs, nonce, body: bodyText } = Object(message.signed);
+          deriveIdsFrom([kind, publicKey, deadlineMs, nonce, bodyText, plain.key]);
           return runSigned(
             message,
             call.rows,

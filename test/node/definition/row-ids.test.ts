@@ -168,6 +168,17 @@ test('derived ids differ between calls and callers, and depend on nothing else',
   await expect(table!.order()).rejects.toThrow('newId needs a signed call, or a call with an id');
 });
 
+test('a relay cannot change the ids that a signed request derives', async () => {
+  const signer = (await memoryTable(typed)).$signer('ama');
+  const honest = await deploymentScene(typed);
+  const altered = await deploymentScene(typed);
+  const { key, message } = await honest.table.signedOrder.sign(undefined, { signer });
+  const { reply } = await honest.access.send({ key, message }, {});
+  expect(reply).toMatchObject({ reply: [expect.any(String), expect.any(String)] });
+  const padded = { signed: { ...message.signed, unsigned: 1 } };
+  expect((await altered.access.send({ key, message: padded }, {})).reply).toEqual(reply);
+});
+
 test('an import takes only its own collection, or else one that the call names', async () => {
   const table = await memoryTable(typed);
   const rows = [{ id: 'one', value: { email: null, age: 1 } }];
