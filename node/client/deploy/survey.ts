@@ -35,6 +35,8 @@ export type Danger = {
 
 export type RowSurvey = {
   readonly dangers: Map<string, Danger>;
+  /** How many more dangers can be listed. */
+  dangersLeft: number;
   /** How many rows each migration changes, by its number. */
   readonly migrated: number[];
   /** The indexes that are not right and complete, as COLLECTION.INDEX, each with a key that shows that, if any. */
@@ -74,7 +76,7 @@ type ShareRows = {
 };
 
 const rowsPerShareDefault = 2_000_000;
-/** A schema with a record can give each row another path. */
+/** A schema with a record can give each row another path. Stranded rows do not count, as they may only warn. */
 const dangerCountMax = 50;
 const keyPattern = /^([A-Za-z][A-Za-z\d]*)(\.[A-Za-z\d]+)?:/;
 
@@ -84,15 +86,12 @@ const shareOf = (id: string, count: number): number =>
 
 const nameOf = (key: string): string => key.slice(0, key.indexOf(':'));
 
-function addDanger(
-  { dangers }: RowSurvey,
-  kind: DangerKind,
-  subject: string,
-  example: string,
-): void {
+function addDanger(survey: RowSurvey, kind: DangerKind, subject: string, example: string): void {
+  const { dangers } = survey;
   const name = `${kind} ${subject}`;
   if (dangers.has(name)) dangers.get(name)!.rows++;
-  else if (dangers.size < dangerCountMax) dangers.set(name, { kind, subject, example, rows: 1 });
+  else if (kind === 'stranded' || survey.dangersLeft-- > 0)
+    dangers.set(name, { kind, subject, example, rows: 1 });
 }
 
 function addFindings(survey: RowSurvey, share: ShareRows, key: string, found: RowFindings): void {
@@ -170,6 +169,7 @@ export async function surveyRows(
   const shareCount = isWhole ? Math.max(1, Math.ceil(version.rowCount / rowsPerShare)) : 1;
   const survey: RowSurvey = {
     dangers: new Map(),
+    dangersLeft: dangerCountMax,
     migrated: [],
     indexes: new Map(),
     enforced: new Set(),

@@ -224,6 +224,18 @@ test('rows that the installed program cannot reach either get only a warning', a
   expect([dangers.length, warnings.length]).toEqual([0, 1]);
 });
 
+test('any number of such warnings hides no danger', async () => {
+  const names = Array.from({ length: 300 }, (_, at) => `c${at}`);
+  const rows = Object.fromEntries(['accounts', ...names].map((name) => [name, collection(Old)]));
+  const scene = await deploymentScene(define({ rows }));
+  for (const name of Object.keys(rows))
+    await scene.table.write([name, 'set', 'x', { euros: 1, town: 'x' }]);
+  await scene.install(define({ rows: { accounts: collection(Old) } }));
+  const renamed = define({ rows: { people: collection(Old) } });
+  const narrowed = define({ rows: { accounts: collection(v.omit(Old, ['town'])) } });
+  for (const next of [renamed, narrowed]) expect((await scene.plan(next)).dangers).toHaveLength(1);
+});
+
 test('a collection can be split or deleted, and the settings are migrated', async () => {
   const settings = v.object({ rate: v.optional(v.number()) });
   const old = define({ rows: { accounts: collection(Old, { byTown }) }, settings });
