@@ -8,12 +8,14 @@
 import type { Transaction } from '../account/transaction.ts';
 import { mark, present } from '../assert.ts';
 import { unhex } from '../bytes.ts';
+import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { tableStore } from '../ledger/tables/store.ts';
 import { orderLength } from '../table/encoding/orders.ts';
-import { awaitsDraw, isOrderable, openJobs } from './block-content.ts';
+import { awaitsDraw, hasBacklog, isOrderable, openJobs } from './block-content.ts';
 import { completesStoring } from './confirmations.ts';
+import { gatheringSinceMs } from './gathering.ts';
 import type { LaneMove } from './lane-handler.ts';
 import { laneHandlerOf } from './lane-kinds.ts';
 import type { ReplicaState } from './state.ts';
@@ -42,21 +44,45 @@ export function paceOf(state: ReplicaState, blockMs: number): number {
 }
 
 /**
- * What the next block on a chain waits for: nothing, more items, or the result of a running transition.
+ * What the next block on a chain waits for: nothing, more items, the result of a running transition, or
+ * more orders for a busy table.
  * @see spec/protocol/replica.md R97
  */
 export function awaitedByBlock(
   state: ReplicaState,
   chain: ChainState,
-): 'nothing' | 'items' | 'result' {
+): 'nothing' | 'items' | 'result' | 'orders' {
   const { pool, rules } = state;
   const openCount = openJobs(chain).size;
   if (!rules.ledger.features.shortWindows || openCount > quietJobCountMax) return 'items';
   mark('R97');
+  if (openCount > 0 && (awaitsDraw(chain) || advancesLanes(state, chain))) return 'nothing';
+  if (gatheredUntilMs(state, chain) !== null) return 'orders';
   if (openCount === 0)
     return pool.jobs.size + pool.transactions.waiting.size === 1 ? 'nothing' : 'items';
-  if (awaitsDraw(chain) || advancesLanes(state, chain)) return 'nothing';
   return hasOnlyBlockedOrders(state, chain) ? 'result' : 'items';
+}
+
+/** A group's own run takes a part of this time, so the leader's wait stays within its cap. */
+const groupIntervalMs = (state: ReplicaState): number => Math.floor((3 * paceMsMax(state)) / 2);
+
+/** The time until which the orders in the pool wait for more; null if they do not. */
+export function gatheredUntilMs(state: ReplicaState, chain: ChainState): number | null {
+  if (!state.rules.ledger.features.certificateLanes || hasBacklog(chain)) return null;
+  const sinceMs = gatheringSinceMs(state.pool, chain);
+  if (sinceMs === null) return null;
+  const untilMs = sinceMs + groupIntervalMs(state);
+  return Math.max(state.now, chain.header.timeMs) < untilMs ? untilMs : null;
+}
+
+/** A block that ends a group must not begin the next one with orders that wait for more. */
+export function withoutGatheredOrders(
+  state: ReplicaState,
+  chain: ChainState,
+  items: readonly BlockItem[],
+): readonly BlockItem[] {
+  if (gatheredUntilMs(state, chain) === null || !endsTask(state, chain)) return items;
+  return items.filter(({ kind }) => kind !== 'transaction');
 }
 
 /** An order cannot run before its table is free, so it loses nothing in the block that frees the table. */
