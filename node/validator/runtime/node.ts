@@ -53,6 +53,7 @@ import { judging } from '../network/gossip/gossip-judge.ts';
 import { seatConnections } from '../network/peers/seat-connections.ts';
 import { isReportRequest } from '../network/vote-reports.ts';
 import { prune, pruneStep } from '../storage/blobs/retention.ts';
+import { impliedCertificates } from '../storage/chain/implied-certificates.ts';
 import {
   endedChanges,
   jobLogChanges,
@@ -166,9 +167,13 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
   let epoch = booted.state.rules.ledger;
   parts.clocks = seatClocks(booted.state);
   const judge = judging(() => judgeRules(driver.state()));
+  const implied = impliedCertificates();
   const driver: Driver = drive(booted, {
     store,
-    keeper: createKeeper(kept.final, genesis, (before, effect) => derive(parts, before, effect)),
+    keeper: createKeeper(kept.final, genesis, (before, effect) => [
+      ...derive(parts, before, effect),
+      ...implied(effect),
+    ]),
     clock: systemClock(),
     perform: (effect) => {
       if (effect.kind === 'send') router.send(effect);

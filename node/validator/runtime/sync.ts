@@ -25,6 +25,7 @@ import { shuffled } from '../network/requests/relay.ts';
 import { isRoute } from '../network/requests/route.ts';
 import { isSilentPeer, transfer } from '../network/requests/silence.ts';
 import { HistoryError, readHistoryStart } from '../storage/chain/history-limit.ts';
+import { stretchBytesMin } from '../storage/chain/implied-certificates.ts';
 import { readBlock, readCertificate, readHeight, readOverrun } from '../storage/chain/records.ts';
 import type { DriverInput } from './driver.ts';
 
@@ -172,7 +173,6 @@ function isEmpty(response: SyncResponse): boolean {
 const stretchBlockCountMax = 256;
 /** A stretch should arrive in about a second. Older nodes drop it after two. */
 const stretchMs = 1_000;
-const stretchBytesMin = 16 * 1024;
 
 /**
  * The encoded answer to an encoded request. The state must be on disk (`whenWritten`), so that an

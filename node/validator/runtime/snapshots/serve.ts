@@ -82,8 +82,10 @@ export function snapshotServer(
         return state === undefined ? null : manifestPart(store, state, request.offset);
       }
       case 'state': {
+        const state = hold(request.block);
+        if (state !== undefined) await manifestOf(store, state);
         // Most subtrees are the same in the latest state.
-        const chain = hold(request.block)?.chain ?? recent[0];
+        const chain = state?.chain ?? recent[0];
         return chain === undefined ? null : writeStatePiece(chain.map, request);
       }
       case 'blocks':
@@ -129,26 +131,28 @@ function throttle(): <T>(task: () => Promise<T>) => Promise<T> {
   };
 }
 
+/** Reads a held state's manifest once, because its certificate may be deleted later (B47). */
+async function manifestOf(store: Store, state: HeldState): Promise<Uint8Array | null> {
+  if (state.manifest !== null) return state.manifest;
+  const { header } = state.chain;
+  const end = await readOverrun(store, header.height);
+  const certificate = end?.certificate ?? (await readCertificate(store, header.height));
+  if (certificate === null) return null;
+  const handovers = await readHandovers(store, header.epoch);
+  const overrun = end?.blocks ?? [];
+  state.manifest = snapshotManifestCodec.encode({ header, overrun, certificate, handovers });
+  return state.manifest;
+}
+
 async function manifestPart(
   store: Store,
   state: HeldState,
   offset: number,
 ): Promise<Uint8Array | null> {
-  const { header, hash: block } = state.chain;
-  if (state.manifest === null) {
-    const end = await readOverrun(store, header.height);
-    const certificate = end?.certificate ?? (await readCertificate(store, header.height));
-    if (certificate === null) return null;
-    const handovers = await readHandovers(store, header.epoch);
-    state.manifest = snapshotManifestCodec.encode({
-      header,
-      overrun: end?.blocks ?? [],
-      certificate,
-      handovers,
-    });
-  }
-  const bytes = state.manifest.subarray(offset, offset + pieceBytesTarget);
-  return manifestPartCodec.encode({ block, totalBytes: state.manifest.length, bytes });
+  const manifest = await manifestOf(store, state);
+  if (manifest === null) return null;
+  const bytes = manifest.subarray(offset, offset + pieceBytesTarget);
+  return manifestPartCodec.encode({ block: state.chain.hash, totalBytes: manifest.length, bytes });
 }
 
 async function blockPiece(

@@ -55,6 +55,7 @@ reachEveryLine('storage', {
   B40: 'test/node/validator/storage/damaged-databases.test.ts',
   B45: 'test/integration/tables/table-trie-restore.long.test.ts',
   B46: 'test/node/validator/tables/stored-transactions.whole.test.ts',
+  B47: 'test/node/validator/storage/implied-certificates.test.ts',
   B29: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
 });
 
