@@ -43,6 +43,8 @@ export async function memoryMb(pid: number, field: 'VmRSS' | 'VmHWM'): Promise<n
 type Validators = Pick<Checkout, 'stop'> & {
   readonly urls: readonly string[];
   readonly pid: number;
+  /** Has the data directory of each validator. */
+  readonly directory: string;
 };
 
 /**
@@ -80,6 +82,7 @@ export async function startValidators(
     return {
       urls: Array.from({ length: count }, (_, seat) => `http://127.0.0.1:${port + 2 + 10 * seat}`),
       pid: dev.pid!,
+      directory: join(directory, 'net'),
       stop,
     };
   } catch (error) {

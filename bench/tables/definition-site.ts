@@ -12,7 +12,8 @@ export type SiteVersions = {
   readonly rules: number;
   readonly runtime: number;
 };
-export type DefinitionSite = SiteVersions & WriterAccounts & { readonly url: string };
+export type DefinitionSite = SiteVersions &
+  WriterAccounts & { readonly url: string; readonly pid: number; readonly directory: string };
 
 const keys = nativeKeys(devAccountSeed(0));
 
@@ -22,9 +23,15 @@ export async function openDefinitionSite(
   { count, preload }: { readonly count?: number; readonly preload?: URL } = {},
 ): Promise<DefinitionSite> {
   const { root, rules } = versions;
-  const { urls, stop } = await startValidators(root, rules, count, preload);
+  const { urls, stop, pid, directory } = await startValidators(root, rules, count, preload);
   cleanup.push(stop);
-  return { ...versions, ...(await openAccounts({ root, urls, owner: keys })), url: urls[0]! };
+  return {
+    ...versions,
+    ...(await openAccounts({ root, urls, owner: keys })),
+    url: urls[0]!,
+    pid,
+    directory,
+  };
 }
 
 /** @param folder - Has the definition's `program.ts`. */
