@@ -79,7 +79,7 @@ groups:
         expr: anwansi_table_space_full_days < 90 or anwansi_table_space_used_bytes > 0.9 * anwansi_table_space_limit_bytes
         for: 15m
         annotations:
-          summary: The space for tables is running out, and cannot be raised. See `anwansi explain TABLES_NEARLY_FULL`.
+          summary: The space for tables is running out. See `anwansi explain TABLES_NEARLY_FULL`.
       - alert: AnwansiOrdersWaiting
         expr: anwansi_table_orders_waiting > 1000 or (anwansi_table_orders_waiting > 0 and sum without (outcome) (rate(anwansi_table_orders_finished_total[5m])) == 0)
         for: 5m

@@ -128,3 +128,8 @@ export function faultyMax(n: number): number {
  * batch. The deadlines of all tasks count fuel in this unit.
  */
 export const batchFuelMax = 2n ** 27n;
+
+/** The highest limit that a genesis or a motion can put on the total size of all tables. */
+export const allTableBytesMax = 2 ** 50;
+/** The highest number of a motion on a network's limits. One motion in every block would take centuries. */
+export const motionNumberMax = 2 ** 48;

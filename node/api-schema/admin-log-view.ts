@@ -1,4 +1,4 @@
-/** The HTTP API's schemas for the administrative changes to a table or a machine. */
+/** The HTTP API's schemas for the administrative changes to a table, a machine or the network. */
 import { z } from '@hono/zod-openapi';
 import { timeMsMax } from '../../protocol/params.ts';
 import { freshnessFields } from './schemas.ts';

@@ -28,7 +28,7 @@ export const eventsType = 'text/event-stream';
 const hexText = z.string().regex(/^([0-9a-f]{2})*$/);
 export const digestText = z.string().regex(/^[0-9a-f]{64}$/);
 /** Amounts and other 64-bit numbers, as decimal strings. */
-const bigText = z.string().regex(/^\d{1,20}$/);
+export const bigText = z.string().regex(/^\d{1,20}$/);
 const timeText = z.iso.datetime();
 /** A content id: `b` and base32. */
 const cidText = z.string().regex(/^b[a-z2-7]{58}$/);
@@ -95,7 +95,7 @@ const clockSchema = z.object({
 const tableSpaceSchema = z.object({
   /** The total size of all tables. */
   usedBytes: z.number().int(),
-  /** The permanent limit on that size. */
+  /** The limit on that size. */
   limitBytes: z.number().int(),
   /** The recent growth; null until the node has measured it for a day. */
   bytesPerDay: z.number().int().nullable(),
@@ -115,6 +115,8 @@ export const statusSchema = z
     rules: z.number().int().optional(),
     /** The current minimum price of a transaction; from rules 4 on, per part of its weight. */
     transactionPrice: bigText.optional(),
+    /** The minimum fee of a job now, in tokens per million units of fuel; missing in older nodes. */
+    leastFee: bigText.optional(),
     /** The price per part that puts a transaction ahead of the pending ones; missing in older nodes. */
     entryPrice: bigText.optional(),
     seats: z.number().int(),

@@ -132,6 +132,7 @@ const firstWords: readonly FirstWord[] = [
       ...(await import('./node/seat.ts')).seatCommands,
       (await import('./node/motions.ts')).nodeRequireAdmission,
       (await import('./node/expel.ts')).nodeExpel,
+      (await import('./node/vote.ts')).nodeVote,
       (await import('./node/rules.ts')).nodeRules,
       (await import('./node/start.ts')).nodeRestore,
       (await import('./node/resume.ts')).nodeResume,

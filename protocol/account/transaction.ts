@@ -40,12 +40,14 @@ import {
   digestBytes,
   gossipBytesMax,
   ledgerValueBytesMax,
+  motionNumberMax,
   publicKeyBytes,
   signatureBytes,
   timeMsMax,
 } from '../params.ts';
 import { knowsLayout, type TableChange, tableChangeShape } from '../table/encoding/change.ts';
 import type { RulesFeatures } from '../versions.ts';
+import { limitChangeShape } from './limit-change.ts';
 import { consentMessage, seatShape } from './seat.ts';
 
 const key = fixedBytes(publicKeyBytes);
@@ -74,6 +76,8 @@ const actionShape = union({
   /** For networks with motions: all of the account's seats vote to require admission, or to expel a seat. */
   restrict: struct<Record<never, never>>({}),
   expel: struct({ key }),
+  /** From rules 7: all of the account's seats vote for a change of the network's limits. */
+  motion: struct({ number: uint(motionNumberMax, 1), change: limitChangeShape }),
 });
 
 /** One operation of a transaction. */
@@ -129,10 +133,16 @@ export function isLegacyTransaction({ priceMax }: Pick<Transaction, 'priceMax'>)
   return priceMax === undefined;
 }
 
-/** Evidence and a holder's confirmation are worth their space, so a key without tokens may send them. */
+/**
+ * A key without tokens may send evidence and a holder's confirmation, which are worth their space, and a
+ * vote on the limits, which may be the only way to get tokens.
+ */
 export function isFree({ actions }: Pick<Transaction, 'actions'>): boolean {
   return actions.every(
-    (one) => one.kind === 'accuse' || (one.kind === 'table' && one.change.kind === 'stored'),
+    (one) =>
+      one.kind === 'accuse' ||
+      one.kind === 'motion' ||
+      (one.kind === 'table' && one.change.kind === 'stored'),
   );
 }
 
@@ -144,6 +154,8 @@ export function knowsTransaction(features: RulesFeatures, transaction: Transacti
     !features.motions &&
     transaction.actions.some(({ kind }) => kind === 'restrict' || kind === 'expel')
   )
+    return false;
+  if (!features.limitMotions && transaction.actions.some(({ kind }) => kind === 'motion'))
     return false;
   const isKnown = (action: Action): boolean =>
     action.kind === 'table'

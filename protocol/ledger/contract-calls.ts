@@ -32,20 +32,28 @@ export function pricingOf({ genesis, contracts }: PricingRules): Prices & Stake 
 /**
  * The minimum fee that a job can offer while `open` jobs are open, in tokens per million units of
  * fuel.
+ * @param idleFee - The minimum fee while no jobs are open, which a motion can change (`limits.ts`).
  * @see spec/protocol/ledger.md L48
  */
-export function leastFee(rules: PricingRules, open: number): bigint {
+export function leastFee(
+  rules: PricingRules,
+  open: number,
+  idleFee: bigint = rules.genesis.leastFee ?? 0n,
+): bigint {
   mark('L48');
-  return pricingOf(rules).leastFee(rules.genesis.leastFee ?? 0n, open, openJobCountMax);
+  return pricingOf(rules).leastFee(idleFee, open, openJobCountMax);
 }
 
 /** The minimum price of a transaction. @see spec/protocol/account.md Q9 */
-export function leastPrice(rules: PricingRules, open: number): bigint {
+export function leastPrice(rules: PricingRules, open: number, idleFee?: bigint): bigint {
   mark('Q9');
-  return pricingOf(rules).leastPrice(leastFee(rules, open));
+  return pricingOf(rules).leastPrice(leastFee(rules, open, idleFee));
 }
 
-/** The unit in which machines' deposits and fees are priced. It does not rise with the load. */
+/**
+ * The unit in which the deposits and the work of tables and machines are priced. Neither the load nor a
+ * motion changes it, because deposits and budgets that are already locked were computed with it.
+ */
 export function machinePrice(rules: PricingRules): bigint {
   return pricingOf(rules).leastPrice(rules.genesis.leastFee ?? 0n);
 }
@@ -59,6 +67,7 @@ export function entryOf(
   open: number,
   tokens: bigint,
   rules: LedgerRules,
+  idleFee?: bigint,
 ): { readonly tokens: bigint } | string {
   if (!rules.features.entryFees) return { tokens: 0n };
   const { maySubmit, entryFee } = pricingOf(rules);
@@ -66,7 +75,7 @@ export function entryOf(
     mark('L50');
     return 'JOB_SUBMITTER_UNKNOWN';
   }
-  const least = leastFee(rules, open);
+  const least = leastFee(rules, open, idleFee);
   if (job.fee < least) {
     mark('L51');
     return 'JOB_FEE_TOO_LOW';

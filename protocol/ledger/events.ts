@@ -1,9 +1,9 @@
 /** What a block did that the state does not record. Nodes index these events; no rule depends on them. */
 
-/** A change that took effect, by the owner of a table or the administrator of a machine. */
+/** A change that took effect, by the owner of a table, the administrator of a machine, or a motion. */
 export type AdminEvent = {
   readonly kind: 'admin';
-  /** The address of the table or machine. */
+  /** The address of the table or machine; for a motion, the id of the network. */
   readonly subject: Uint8Array;
   /** The account or machine that made the change. */
   readonly actor: Uint8Array;

@@ -18,6 +18,7 @@ import {
 } from '../codec/schema.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import {
+  allTableBytesMax,
   digestBytes,
   epochMsMin,
   protocolVersion,
@@ -145,8 +146,8 @@ const genesisFields = extended(
      * version 4, and only if at least one of them differs from its default.
      */
     admits: bool,
-    /** The maximum total size of all tables, in bytes. */
-    tableBytes: uint(2 ** 50),
+    /** The maximum total size of all tables, in bytes, until a motion raises it. */
+    tableBytes: uint(allTableBytesMax),
   },
 );
 

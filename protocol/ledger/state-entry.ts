@@ -163,6 +163,8 @@ const kinds = {
   motions: [],
   expelled: [],
   restricted: [],
+  limits: [],
+  'limit-votes': [],
   charge: [publicKey, number],
   excess: [],
   behind: [name],

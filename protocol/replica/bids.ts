@@ -33,7 +33,10 @@ export function replacementPrice(price: bigint): bigint {
 }
 
 /** A request for reserved capacity. The pool reserves one slot for each subject. */
-export type Reservation = { readonly kind: 'evidence' | 'stored'; readonly subject: string };
+export type Reservation = {
+  readonly kind: 'evidence' | 'stored' | 'motion';
+  readonly subject: string;
+};
 
 export type Bid = {
   /** Its `price` per part, times {@link rateScale}. Null if it pays nothing. */
@@ -106,6 +109,7 @@ function reservationOf(
     const offender = offenderOf(cursor, action, rules);
     return typeof offender === 'string' ? null : { kind: 'evidence', subject: hex(offender.key) };
   }
+  if (action?.kind === 'motion') return { kind: 'motion', subject: hex(account) };
   if (action?.kind !== 'table' || action.change.kind !== 'stored') return null;
   const { table, root, seatSet } = action.change;
   return { kind: 'stored', subject: [account, table, root, seatSet].map(hex).join('/') };

@@ -11,6 +11,7 @@ import { entryOf } from '../ledger/contract-calls.ts';
 import { refusalOf, unlessFault } from '../ledger/item-fault.ts';
 import { certifiedTermsOf } from '../ledger/job-record.ts';
 import { jobEscrow } from '../ledger/jobs/order.ts';
+import { limitsOf } from '../ledger/limits.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { hasTaskBacklog } from '../ledger/task-scheduler.ts';
@@ -48,8 +49,10 @@ function finalFault(state: ReplicaState, job: Job, own: boolean): string | null 
 
 /** Why the submitter of a job cannot pay for it according to the final state, or null. */
 export function paymentFault({ final, rules: { ledger } }: ReplicaState, job: Job): string | null {
-  const tokens = new StateCursor(final.map).tokens(job.submitter);
-  const entry = entryOf(job, openJobs(final).size, tokens, ledger);
+  const cursor = new StateCursor(final.map);
+  const tokens = cursor.tokens(job.submitter);
+  const { leastFee } = limitsOf(cursor, ledger);
+  const entry = entryOf(job, openJobs(final).size, tokens, ledger, leastFee);
   if (typeof entry === 'string') return entry;
   return tokens < jobEscrow(job, ledger) + entry.tokens ? 'JOB_ESCROW' : null;
 }

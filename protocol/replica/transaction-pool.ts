@@ -6,7 +6,8 @@
  *   it pays nothing, or if its account cannot cover all of its waiting transactions together.
  * - A full pool evicts its lowest rank for a higher one. An account has one transaction for each nonce,
  *   which a clearly better bid replaces.
- * - Evidence and holders' confirmations (`stored`) pay nothing. They have reserved room and go first.
+ * - Evidence, holders' confirmations (`stored`) and votes on the limits pay nothing. They have reserved
+ *   room and go first.
  *
  * An insertion scans the pool at most once and reads no state. A final block costs two reads for each
  * waiting transaction and a bounded number of trials. None of this decides whether a block is valid.
@@ -33,7 +34,7 @@ import { type Bid, bidOf, type Reservation, rateScale, replacementPrice } from '
 export const pooledTransactionCountMax = 16 * blockTransactionCountMax;
 export const pooledTransactionsOfAccountMax = blockTransactionCountMax;
 /** Reserved slots, in addition to those limits. Blocks take a few seconds to drain each kind. */
-export const reservedCountMax = { evidence: 128, stored: 512 } as const;
+export const reservedCountMax = { evidence: 128, stored: 512, motion: 64 } as const;
 /** The weight of reserved transactions that goes first. The other half of a block is for bids. */
 const reservedWeightMax = transactionsWeightMax / 2;
 
@@ -96,7 +97,7 @@ export function emptyTransactions(): TransactionPool {
     own: new Set(),
     trials: new Set(),
     accounts: new Map(),
-    reserved: { evidence: new Set(), stored: new Set() },
+    reserved: { evidence: new Set(), stored: new Set(), motion: new Set() },
     minimumPrice: 0n,
   };
 }
@@ -224,14 +225,15 @@ function placementOf(
     return isBetter ? { reservation: null, displaced: rival } : 'underbid';
   }
   const isAccountFull = (account?.byNonce.size ?? 0) >= pooledTransactionsOfAccountMax;
-  if (claim !== null && (claim.kind === 'evidence' || !isAccountFull)) {
+  if (claim !== null && (claim.kind !== 'stored' || !isAccountFull)) {
     mark('Q27');
     const subjects = pool.reserved[claim.kind];
     if (!subjects.has(claim.subject) && subjects.size < reservedCountMax[claim.kind])
       return { reservation: claim, displaced: null };
   }
   if (isAccountFull) return 'full';
-  const ordinary = pool.places.size - pool.reserved.evidence.size - pool.reserved.stored.size;
+  const { evidence, stored, motion } = pool.reserved;
+  const ordinary = pool.places.size - evidence.size - stored.size - motion.size;
   if (ordinary < pooledTransactionCountMax) return { reservation: null, displaced: null };
   mark('Q25');
   const displaced = lowestBelow(pool, rankOfNew(trial, account));
@@ -340,6 +342,13 @@ function drop(pool: TransactionPool, place: Place): void {
   removeTransaction(pool, place);
 }
 
+/** A free transaction that fails with one of these has been overtaken, and must give up its reserved slot. */
+const lateCodes: readonly (string | null)[] = [
+  'EVIDENCE_KNOWN',
+  'TABLE_NOT_STORING',
+  'MOTION_NUMBER',
+];
+
 function retry(
   pool: TransactionPool,
   places: readonly Place[],
@@ -361,7 +370,7 @@ function retry(
     const trial = tryTransaction(chain, signed, rules);
     work += trial.work;
     if (trial.code !== null) failing.add(account);
-    const isLate = trial.code === 'EVIDENCE_KNOWN' || trial.code === 'TABLE_NOT_STORING';
+    const isLate = lateCodes.includes(trial.code);
     const isKept = pool.own.has(id) && !isLate;
     if (isKept || trial.code === null) noteTrial(pool, id, trial);
     else drop(pool, place);
@@ -414,7 +423,7 @@ export function offeredTransactions(
   pool: TransactionPool,
   chain: ChainState,
 ): readonly ItemOf<'transaction'>[] {
-  const byKind: Record<Reservation['kind'], Place[]> = { evidence: [], stored: [] };
+  const byKind: Record<Reservation['kind'], Place[]> = { evidence: [], stored: [], motion: [] };
   const bids: (Ranked & { readonly turn: number })[] = [];
   const workOfAccount = new Map<PooledAccount, number>();
   for (const place of eligible(pool, chain)) {
@@ -428,7 +437,7 @@ export function offeredTransactions(
     bids.push({ place, rank: rankOf(pool, place), turn: Math.floor(before / sharedWork) });
   }
   bids.sort((a, b) => highestFirst(a, b) || a.turn - b.turn);
-  const reserved = [...byKind.evidence, ...byKind.stored];
+  const reserved = [...byKind.evidence, ...byKind.motion, ...byKind.stored];
   let weight = 0;
   const first = reserved.filter(({ trial }) => {
     weight += trial.bid?.weight ?? 0;

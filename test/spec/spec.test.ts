@@ -23,6 +23,7 @@ const letters: Readonly<Record<string, string>> = {
   ledger: 'L F',
   legacy: 'A F J L N Q R S U V',
   machine: 'U F',
+  motions: 'G',
   orders: 'Z',
   statements: 'Z',
   trie: 'Z',

@@ -1,7 +1,9 @@
 /** Declares the routes for the node itself: status, health, metrics and web pages. */
 
 import { z } from '@hono/zod-openapi';
+import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import { dissentSchema } from '../dissent-view.ts';
+import { limitsSchema } from '../limits-view.ts';
 import { namesSchema } from '../name-view.ts';
 import {
   dutySchema,
@@ -30,6 +32,21 @@ export const nodeDeclarations = {
     path: '/v1/epoch',
     summary: 'The current epoch: seats, owners, bonds, and pending joins and departures',
     answers: jsonAnswer('The epoch.', epochSchema),
+    problems: [],
+  },
+  limits: {
+    method: 'get',
+    path: '/v1/limits',
+    summary: 'The space for tables, the minimum fee, and the open votes to change them',
+    answers: jsonAnswer('The limits.', limitsSchema),
+    problems: [],
+  },
+  limitChanges: {
+    method: 'get',
+    path: '/v1/limits/changes',
+    summary: 'The motions that have changed the limits, newest first (not verified)',
+    query: adminLogQuery,
+    answers: jsonAnswer('A page of changes, and the first indexed height.', adminLogSchema),
     problems: [],
   },
   names: {

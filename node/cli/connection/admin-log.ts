@@ -1,4 +1,4 @@
-/** Reads and formats a node's index of administrative changes, for `table log` and `machine log`. */
+/** Reads and formats a node's index of administrative changes. */
 
 import type { AdminChangeView, AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import type { ReportedFreshness } from '../../api-schema/schemas.ts';

@@ -10,7 +10,7 @@ import { escrowFuel, foldFuelOf, paysCombines } from '../../../protocol/job/paid
 import { claimFuel } from '../../../protocol/lane/common.ts';
 import { contractsOf } from '../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
+import { featuresOfJob, type JobRecord, rulesOfLane } from '../../../protocol/ledger/job-record.ts';
 import { subtaskCountMax } from '../../../protocol/params.ts';
 import {
   type Audit,
@@ -260,7 +260,9 @@ export function billOf(
   const each = lanes.map((lane, at) => lanePrice(lane, fuels[at]!, record));
   const all = isPaid ? { paidFuel: total(fuels) } : {};
   const paid = contracts === 'none' ? 0n : total(each);
-  const entryFee = entryFeeOf(record.items, record.fee, leastFee);
+  // After a motion, the price need not be a multiple of the genesis's, so only the job's fee bounds it.
+  const mayHaveChanged = contracts !== 'none' && featuresOfJob(record).limitMotions;
+  const entryFee = entryFeeOf(record.items, record.fee, mayHaveChanged ? record.fee : leastFee);
   const isExact = entryFee === entryFeeOf(record.items, leastFee, leastFee);
   return { mapFuel, ...all, paid, entryFee, total: paid + entryFee, isExact };
 }

@@ -12,6 +12,7 @@ import {
   genesisCodec,
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
+import { allTableBytesMax } from '../../../protocol/params.ts';
 import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import { daysText, spaceText } from '../../api-schema/table-space-text.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
@@ -104,9 +105,9 @@ export const genesisNew = defineCommand({
       kind: 'integer',
       placeholder: 'BYTES',
       parse: byteCount,
-      describe: `Permanent limit on the total size of all tables; 0 allows no rows (from rules 4 on; default: ${spaceText(defaultTableBytes)}; with --closed, ${spaceText(closedTableBytes)}).`,
+      describe: `Limit on the total size of all tables; 0 allows no rows (from rules 4 on; default: ${spaceText(defaultTableBytes)}; with --closed, ${spaceText(closedTableBytes)}).`,
       min: 0,
-      max: 2 ** 50,
+      max: allTableBytesMax,
     },
     parameters: {
       kind: 'source',
@@ -261,20 +262,24 @@ async function supplyNotes(genesis: Genesis): Promise<readonly string[]> {
   return [
     least > 0n &&
       seconds < ampleSeconds &&
-      `an account with ${least} tokens can pay for about ${transfers.toLocaleString('en')} single transfers in a table, which is ${time} at a thousand a second; nothing creates new tokens, so give each firm as many as ${ampleTokens(genesis)}`,
+      `an account with ${least} tokens can pay for about ${transfers.toLocaleString('en')} single transfers in a table, which is ${time} at a thousand a second; ${canVote(genesis) ? 'more tokens need a vote of the owners' : 'these rules create no new tokens'}, so give each firm as many as ${ampleTokens(genesis)}`,
     genesis.leastFee === 0n &&
       '--least-fee 0 makes only jobs free: transactions, tables and machines cost the same as with --least-fee 1',
   ].flatMap((note) => note || []);
 }
+
+const canVote = ({ version }: Genesis): boolean => featuresOf(version).limitMotions;
 
 const ampleTokens = (genesis: Genesis): bigint => 10n ** 14n * machinePrice({ genesis });
 
 /** What a transfer with one leg adds to a table of the example `ledger2`. */
 const transferBytes = 272;
 
-function tableSpaceNote({ tableBytes = defaultTableBytes }: Genesis): string {
+function tableSpaceNote(genesis: Genesis): string {
+  const { tableBytes = defaultTableBytes } = genesis;
+  const later = canVote(genesis) ? '`anwansi node vote` raises it' : 'only rules 7 can raise it';
   const days = tableBytes / transferBytes / (100 * 86_400);
-  return `all tables together can hold ${spaceText(tableBytes)}, which a ledger fills in ${daysText(days)} at 100 transfers a second; --table-bytes sets this limit, and it can never be raised`;
+  return `all tables together can hold ${spaceText(tableBytes)}, which a ledger fills in ${daysText(days)} at 100 transfers a second; --table-bytes sets this limit, and ${later}`;
 }
 
 function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {

@@ -9,14 +9,19 @@ import { defineCommand } from '../frame/command.ts';
 import { orderSeatAction, seatOptions, withSeats } from './seat.ts';
 
 /** @throws CliError unless the account can vote */
-export function checkVoter({ motions, seats }: EpochView, owner: string): void {
-  if (motions === undefined)
+export function checkVoter(epoch: EpochView, owner: string): void {
+  if (epoch.motions === undefined)
     throw catalogued(
       'TRANSACTION_UNSUPPORTED',
       'this vote needs version 5 of the rules',
       'Switch the network to rules 5 or later. Until then, a closed network can list a key in network.refuse.',
     );
-  if (!seats.some((one) => one.owner === owner && !motions.expelled.includes(one.key)))
+  checkOwner(epoch, owner);
+}
+
+/** @throws CliError unless the account owns a seat that is not expelled */
+export function checkOwner({ motions, seats }: EpochView, owner: string): void {
+  if (!seats.some((one) => one.owner === owner && !motions?.expelled.includes(one.key)))
     throw catalogued(
       'SEAT_UNKNOWN',
       `account ${owner} owns no seat that can vote`,

@@ -83,8 +83,21 @@ function localKeysIfAny(values: SeatValues, context: Context): Promise<SeatKeys 
   });
 }
 
-/** @throws CliError SEATS_FIXED; OperatorError for missing keys; others */
-export async function withSeats<T>(
+/** @throws CliError SEATS_FIXED; the errors of {@link withOwner} */
+export function withSeats<T>(
+  values: SeatValues,
+  context: Context,
+  act: (session: SeatState) => Promise<T>,
+): Promise<T> {
+  return withOwner(values, context, (session) => {
+    if (session.epoch.ends === null)
+      throw catalogued('SEATS_FIXED', 'the seats of this network never change');
+    return act(session);
+  });
+}
+
+/** @throws OperatorError for missing keys; others */
+export async function withOwner<T>(
   values: SeatValues,
   context: Context,
   act: (session: SeatState) => Promise<T>,
@@ -106,8 +119,6 @@ export async function withSeats<T>(
       client.epoch({ signal }),
       client.genesis({ signal }),
     ]);
-    if (epoch.ends === null)
-      throw catalogued('SEATS_FIXED', 'the seats of this network never change');
     return act({ client, context, values, genesis, owner, epoch });
   });
 }

@@ -146,5 +146,7 @@ export async function checkActions(
     if (action.kind === 'transfer') await checkRecipient(action.to, 'account-or-machine', options);
     if (action.kind === 'entrust') await checkRecipient(action.to, 'account', options);
     if (action.kind === 'admit') await checkRecipient(action.key, 'account', options);
+    if (action.kind === 'motion' && action.change.kind === 'issue')
+      await checkRecipient(action.change.to, 'account-or-machine', options);
   }
 }

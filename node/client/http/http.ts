@@ -32,6 +32,7 @@ import { joinBlobs } from '../../api-schema/blob-set.ts';
 import type { DissentView } from '../../api-schema/dissent-view.ts';
 import type { DutySummaryView, DutyView } from '../../api-schema/duty-view.ts';
 import { type ForgetView, signedReports, signForget } from '../../api-schema/forget-view.ts';
+import type { LimitsView } from '../../api-schema/limits-view.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import {
   type AcceptedJob,
@@ -169,6 +170,10 @@ export type Client = StoreEndpoints & {
   readonly status: (asking?: Asking) => Promise<Status>;
   /** The current and upcoming seats, with their owners and bonds. */
   readonly epoch: (asking?: Asking) => Promise<EpochView>;
+  /** The limits that the owners can change, and their open votes. */
+  readonly limits: (asking?: Asking) => Promise<LimitsView>;
+  /** The motions that have changed the limits, newest first. They are not verified. */
+  readonly limitChanges: (options?: PageOptions) => Promise<AdminLogPage>;
   /** Also succeeds if the node is not ready. */
   readonly health: (asking?: Asking) => Promise<Health>;
   readonly genesis: (asking?: Asking) => Promise<Genesis>;
@@ -354,11 +359,14 @@ function chainEndpoints(
 ): Part<
   'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
 > &
-  Part<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> {
+  Part<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> &
+  Part<'limits' | 'limitChanges'> {
   const { url } = transport;
   return {
     status: (asking) => call(transport, routes.status, {}, asking, refuseStrangers),
     epoch: (asking) => call(transport, routes.epoch, {}, asking),
+    limits: (asking) => call(transport, routes.limits, {}, asking),
+    limitChanges: (options) => page(transport, routes.limitChanges, {}, options),
     // A node that is not ready responds with status 503 and the same document.
     health: (asking) => call(transport, routes.health, { expected: 503 }, asking),
     genesis: async (asking) => {

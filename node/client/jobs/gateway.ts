@@ -176,7 +176,7 @@ export async function remoteGateway(
       const { final, openJobs, backlogMs } = now;
       rules = Math.max(rules, rulesOf(now, genesis));
       const { height, hash, timeMs } = final;
-      const fee = leastFee({ genesis }, openJobs);
+      const fee = BigInt(now.leastFee ?? leastFee({ genesis }, openJobs));
       return { height, hash: unhex(hash)!, timeMs, leastFee: fee, backlogMs };
     },
     uplink: async (bytes, signal) => (await client.uplink?.(bytes, { signal })) ?? null,

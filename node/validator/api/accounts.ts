@@ -137,12 +137,13 @@ function checkRecipients(node: AnwansiNode, actions: readonly Action[]): void {
     return machine !== null && !acceptsMachine ? 'the address of a machine' : null;
   };
   for (const action of actions) {
-    if (action.kind !== 'transfer' && action.kind !== 'entrust') continue;
-    const kind = kindOf(action.to, action.kind === 'transfer');
+    const gift = action.kind === 'motion' ? action.change : action;
+    if (gift.kind !== 'transfer' && gift.kind !== 'entrust' && gift.kind !== 'issue') continue;
+    const kind = kindOf(gift.to, gift.kind !== 'entrust');
     if (kind !== null)
       throw new RulingError(
         { code: 'IDENTIFIER_KIND', status: 422 },
-        `expected the public key of an account, but ${hex(action.to)} is ${kind}`,
+        `expected the public key of an account, but ${hex(gift.to)} is ${kind}`,
       );
   }
 }

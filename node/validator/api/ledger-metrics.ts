@@ -37,11 +37,7 @@ export function describeLedger(parts: LedgerMetricsParts, registry: Registry): v
   };
   const space = (): TableSpace => tableSpaceOf(node, tableGrowth?.() ?? null);
   gauge('anwansi_table_space_used_bytes', 'Total size of all tables.', () => space().usedBytes);
-  gauge(
-    'anwansi_table_space_limit_bytes',
-    'The permanent limit on that size, from the genesis.',
-    () => space().limitBytes,
-  );
+  gauge('anwansi_table_space_limit_bytes', 'The limit on that size.', () => space().limitBytes);
   gauge(
     'anwansi_table_space_full_days',
     'Days until the limit is reached at the recent rate; +Inf if never, NaN if not known yet.',

@@ -4,6 +4,8 @@ import { assert } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { leaderOf, quorum } from '../../../protocol/consensus/seats.ts';
 import { presentPrice } from '../../../protocol/ledger/accounts/transaction-price.ts';
+import { leastFee } from '../../../protocol/ledger/contract-calls.ts';
+import { limitsOf } from '../../../protocol/ledger/limits.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { ReplicaState } from '../../../protocol/replica/state.ts';
 import { entryPrice } from '../../../protocol/replica/transaction-pool.ts';
@@ -70,6 +72,7 @@ export function statusOf(
     network: hex(rules.network),
     rules: rules.version,
     transactionPrice: `${minimumPrice}`,
+    leastFee: `${leastFee(rules, openJobs, limitsOf(new StateCursor(map), rules).leastFee)}`,
     entryPrice: `${entryPrice(state.pool.transactions, minimumPrice)}`,
     seats: rules.seats.length,
     seat,

@@ -7,8 +7,9 @@ import type { Backlog } from './back-pressure.ts';
 import type { ApiParts } from './dependencies.ts';
 import { epochOf } from './epoch-view.ts';
 import { badCursor } from './jobs.ts';
+import { limitsViewOf } from './limits-view.ts';
 import { json, type Route, route } from './route.ts';
-import { healthOf, healthStatus, statusOf } from './status-view.ts';
+import { finalFreshness, healthOf, healthStatus, statusOf } from './status-view.ts';
 
 /** The routes of the node itself. */
 export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[] {
@@ -29,6 +30,10 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
       return json({ bytesPerSecond: rate && Math.ceil(1_000 * rate) });
     }),
     route(routes.epoch, () => json(epochOf(node))),
+    route(routes.limits, () => json(limitsViewOf(node))),
+    route(routes.limitChanges, async ({ query }) =>
+      json({ ...finalFreshness(node), ...(await node.adminChanges(node.rules.network, query)) }),
+    ),
     route(routes.names, () => json({ data: nameViews(parts) })),
     route(routes.dissent, ({ query: { program } }) => json(node.dissent(program))),
     ...healthRoutes(async () => healthOf(status(), await parts.findings())),

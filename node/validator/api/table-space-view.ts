@@ -1,5 +1,5 @@
-/** How much of the genesis's limit on all tables is used, and how long the rest will last. */
-import { defaultTableBytes } from '../../../protocol/ledger/genesis.ts';
+/** How much of the limit on all tables is used, and how long the rest will last. */
+import { limitsOf } from '../../../protocol/ledger/limits.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
 import type { StateMap } from '../../../protocol/merkle/map.ts';
@@ -7,7 +7,7 @@ import type { TableSpace } from '../../api-schema/schemas.ts';
 import { tableSpaceText } from '../../api-schema/table-space-text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
-/** Early enough to move to a new network. The alert in `packaging/alerts.yml` has the same values. */
+/** Early enough to switch the rules, and to vote for more space. The alert in `packaging/alerts.yml` has the same values. */
 const warningAt = { days: 90, share: 0.9 };
 
 export function usedTableBytes(map: StateMap): number {
@@ -16,8 +16,9 @@ export function usedTableBytes(map: StateMap): number {
 
 /** @param bytesPerDay - The recent growth of all tables; null if it is not known. */
 export function tableSpaceOf(node: AnwansiNode, bytesPerDay: number | null): TableSpace {
-  const limitBytes = node.rules.genesis.tableBytes ?? defaultTableBytes;
-  const usedBytes = usedTableBytes(node.state().final.map);
+  const { map } = node.state().final;
+  const limitBytes = limitsOf(new StateCursor(map), node.rules).tableBytes;
+  const usedBytes = usedTableBytes(map);
   const daysLeft = bytesPerDay ? Math.floor((limitBytes - usedBytes) / bytesPerDay) : null;
   const space = { usedBytes, limitBytes, bytesPerDay, daysLeft };
   const isLow =

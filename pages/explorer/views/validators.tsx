@@ -1,4 +1,4 @@
-/** The page of the validators: who is online, who joins or leaves, and who has disagreed. */
+/** The page of the validators: who is online, who joins or leaves, their motions, and who has disagreed. */
 import { dissentTexts } from '../../../node/api-schema/dissent-view.ts';
 import { readinessTexts } from '../../../node/api-schema/readiness-text.ts';
 import type { EpochSeat, EpochView } from '../../../node/client/http/http.ts';
@@ -7,6 +7,7 @@ import { figure } from '../labels.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { node, useNetwork } from '../network.ts';
 import { Account, Card, Facts, Grid, Page, Time } from '../parts.tsx';
+import { LimitsCard } from './limits.tsx';
 
 function changesOf({ key, joins, leaves }: EpochSeat, { motions }: EpochView): string {
   const text = (verb: string, turn: EpochSeat['joins']) =>
@@ -75,6 +76,7 @@ export function ValidatorsPage() {
           </>
         )}
       </Loaded>
+      <LimitsCard />
       <Card title="Disagreement about results">
         <Loaded from={dissent}>
           {(view) => dissentTexts(view).map((text) => <p key={text}>{visible(text)}</p>)}

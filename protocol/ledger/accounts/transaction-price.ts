@@ -8,7 +8,8 @@ import { uint } from '../../codec/schema.ts';
 import { weightOfPrice } from '../../machine/weight.ts';
 import type { LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
-import { leastPrice, machinePrice, pricingOf } from '../contract-calls.ts';
+import { leastPrice, pricingOf } from '../contract-calls.ts';
+import { limitsOf } from '../limits.ts';
 import type { StateCursor } from '../state.ts';
 import { transactionsWeightMax, transactionWeight } from '../weight.ts';
 
@@ -42,11 +43,13 @@ export function followLoad(cursor: StateCursor, { runningMs, parent }: BlockCont
 
 /** The current minimum price. @see spec/protocol/account.md F26 */
 export function presentPrice(cursor: StateCursor, rules: LedgerRules): bigint {
-  const byJobs = leastPrice(rules, cursor.open().length);
+  const idleFee = limitsOf(cursor, rules).leastFee;
+  const byJobs = leastPrice(rules, cursor.open().length, idleFee);
   if (!rules.features.weights) return byJobs;
   mark('F26');
   const excess = excessOf(cursor).get() ?? 0;
-  const byWeight = pricingOf(rules).leastFee(machinePrice(rules), excess, excessMax);
+  const pricing = pricingOf(rules);
+  const byWeight = pricing.leastFee(pricing.leastPrice(idleFee), excess, excessMax);
   return byWeight > byJobs ? byWeight : byJobs;
 }
 

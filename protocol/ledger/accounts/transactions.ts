@@ -6,6 +6,7 @@
  *
  * - a transfer of tokens, which is applied here;
  * - an action on seats, which `../epochs/seat-actions.ts` applies;
+ * - a vote on a motion, which `../epochs/motions.ts` or `../epochs/limit-motions.ts` applies;
  * - an update of an account's entries and messages to machines, which `../machines/delivery.ts`
  *   applies;
  * - a change to a table, which `../tables/tables.ts` applies.
@@ -29,6 +30,7 @@ import type { OrderedAt } from '../../lane/order.ts';
 import { jobLifeMsMax, ledgerValueBytesMax, secondNonceCountMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { admitSeat } from '../epochs/admission.ts';
+import { voteOnLimits } from '../epochs/limit-motions.ts';
 import { expelSeat, restrictSeats } from '../epochs/motions.ts';
 import {
   accuseSeat,
@@ -69,6 +71,7 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
   admit: admitSeat,
   restrict: restrictSeats,
   expel: expelSeat,
+  motion: voteOnLimits,
   table: (cursor, account, { change }, rules, block) =>
     changeTable(machineLedger(cursor, block, rules), account, change),
   update: (cursor, account, update, rules, block) =>

@@ -25,6 +25,7 @@ import type { BlockContext } from '../context.ts';
 import { entryOf } from '../contract-calls.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
 import { type JobRecord, recordedTerms, rulesOfLane } from '../job-record.ts';
+import { limitsOf } from '../limits.ts';
 import type { StateCursor } from '../state.ts';
 import { taskStore } from '../tasks/store.ts';
 import { keepLane } from './agenda.ts';
@@ -62,7 +63,7 @@ export function orderJob(
   if (open.length >= openJobCountMax) return code('L26', 'LEDGER_JOBS_FULL');
   const escrow = jobEscrow(job, rules);
   const tokens = cursor.tokens(job.submitter);
-  const entry = entryOf(job, open.length, tokens, rules);
+  const entry = entryOf(job, open.length, tokens, rules, limitsOf(cursor, rules).leastFee);
   if (typeof entry === 'string') return entry;
   const needed = escrow + entry.tokens;
   if (tokens < needed) return code('L27', 'JOB_ESCROW');

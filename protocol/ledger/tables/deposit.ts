@@ -12,8 +12,8 @@ import {
 } from '../../table/encoding/rounds.ts';
 import { trieBytesMax } from '../../table/trie/node.ts';
 import { changeListCountMax } from '../../table/trie/patch.ts';
-import { defaultTableBytes } from '../genesis.ts';
 import { pagedSizeRules } from '../legacy/tables.ts';
+import { limitsOf } from '../limits.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { isGroup } from './order-store.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
@@ -91,7 +91,7 @@ export function lackOfRoom(
 ): string | null {
   const growth = storedBytes(size) - storedBytes(head);
   const all = (tableStore(cursor).bytes().get() ?? 0) + growth;
-  if (growth > 0 && all > (rules.genesis.tableBytes ?? defaultTableBytes)) return 'TABLES_FULL';
+  if (growth > 0 && all > limitsOf(cursor, rules).tableBytes) return 'TABLES_FULL';
   // The orders of a group have their own budgets, which its seats have checked.
   return !isGroup(run) && tableDepositOf(size, price) - head.deposit > run.budget
     ? 'TABLE_BUDGET'
@@ -100,7 +100,6 @@ export function lackOfRoom(
 
 /** The bytes by which a table may still grow. */
 export function roomFor({ cursor, rules }: TaskLedger, head: TableHead): number {
-  const free =
-    (rules.genesis.tableBytes ?? defaultTableBytes) - (tableStore(cursor).bytes().get() ?? 0);
+  const free = limitsOf(cursor, rules).tableBytes - (tableStore(cursor).bytes().get() ?? 0);
   return Math.max(0, Math.min(free, sizeRules[head.format].bytesMax - head.bytes));
 }

@@ -341,6 +341,8 @@ def unread(_):
     raise Refused('an action on machines, which no receipt has')
 
 
+limit_change = union(space=struct(bytes=uint(2**50)),
+                     issue=struct(to=key, tokens=uint(2**64 - 1, 1)), fee=struct(tokens=tokens))
 action = union(
     transfer=struct(to=key, tokens=uint(2**64 - 1, 1)),
     join=struct(seat=a_seat, consent=signature, bond=tokens), leave=struct(key=key),
@@ -348,7 +350,8 @@ action = union(
     accuse=struct(about=word('votes', 'proposals', 'commits', 'early'), first=evidence,
                   second=evidence),
     update=unread, admit=struct(key=key), table=struct(change=lambda wire: table_change(wire)),
-    restrict=struct(), expel=struct(key=key))
+    restrict=struct(), expel=struct(key=key),
+    motion=struct(number=uint(2**48, 1), change=limit_change))
 signed_transaction = struct(
     transaction=extended(dict(network=digest, account=key, nonce=tokens, latestMs=time,
                               price=tokens, actions=many(action, 16, 1)), dict(priceMax=tokens)),

@@ -1,14 +1,18 @@
 // Goal: the commands and the explorer draw the parts of a heavy group, and the API copes with its lanes.
 // Method: four validators under rules 7 run groups of slow transactions, a few of which share a row.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import { tableCommands } from '../../../node/cli/table/table.ts';
+import { transact } from '../../../node/client/accounts/transaction.ts';
 import { createClient, openTables } from '../../../node/client/index.ts';
 import type { TransitionSplit } from '../../../node/client/split/shapes.ts';
 import { transitionSplit } from '../../../node/client/split/transition.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import { openSession } from '../../../node/client/tables/tables.ts';
 import { links } from '../../../pages/explorer/links.ts';
+import type { LimitChange } from '../../../protocol/account/limit-change.ts';
 import { unhex } from '../../../protocol/bytes.ts';
+import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
@@ -99,4 +103,19 @@ test.skipIf(chromiumPath === null)('the explorer draws the parts, and keys stay 
     );
   expect(await card.innerText()).not.toContain('\u202e');
   await expectAccessible(page, 'split-group');
+
+  // Motions need rules 7 too, so their card is checked on this network.
+  const vote = (seat: number, number: number, change: LimitChange) =>
+    transact({
+      node: createClient({ url: network.url }),
+      keys: nativeKeys(devSeatSeed(seat)),
+      actions: [{ kind: 'motion', number, change }],
+    });
+  await Promise.all([0, 1, 2].map((seat) => vote(seat, 1, { kind: 'space', bytes: 2 ** 40 })));
+  await vote(3, 2, { kind: 'fee', tokens: 2n });
+  await page.getByRole('link', { name: 'Validators' }).click();
+  await expect
+    .poll(() => page.getByRole('region', { name: 'Limits' }).innerText(), { timeout: 100_000 })
+    .toMatch(/1 TiB.*2\s+set the minimum fee to 2 tokens\s+not yet: 1 of 3.*1\s+raise the space/s);
+  await expectAccessible(page, 'limits');
 });

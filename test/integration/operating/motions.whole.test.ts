@@ -1,4 +1,4 @@
-// Goal: owners require admission and expel a validator from the command line, and see the votes.
+// Goal: owners change limits, require admission and expel a validator from the command line, and see the votes.
 // Method: the real commands on one embedded network of four seats, over its API.
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -47,6 +47,27 @@ test('with rules 6, three of four owners expel an admitted key', async () => {
   await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
   await prints(`expel ${key} --key-file 2.key`, /is expelled: it has lost its admissions/);
   await prints(`expel ${key} --key-file 3.key`, /SEAT_UNKNOWN/);
+  await prints('vote', /only from rules 7/);
+});
+
+test('with rules 7, three of four owners issue tokens, once', async () => {
+  const { prints, key } = await startOwners(7);
+  const vote = (flags: string, text: RegExp, owner = 0) =>
+    prints(`vote ${flags} --key-file ${owner}.key`, text);
+  const issue = `--issue 1,000 --to ${key}`;
+  await vote(issue, new RegExp(`missing --number.*--number 1 --issue 1000 --to ${key}`, 's'));
+  await vote('--number 1 --issue 5', /--issue and --to belong together/);
+  await vote(`--number 1 ${issue} --least-fee 2`, /exactly one change/);
+  await vote('--number 1 --table-bytes 1GB', /MOTION_BOUNDS .* 64 GiB, and can only be raised/);
+  await vote('--number 1 --least-fee 0', /MOTION_BOUNDS .* from 1 to 256/);
+  await vote(`--number 1 --issue ${2n ** 64n - 1n} --to ${key}`, /MOTION_BOUNDS .* at most/);
+  await vote(`--number 2 ${issue}`, /MOTION_NUMBER motion 2 is not open yet/);
+  await vote(`--number 1 ${issue}`, /1 of the 3 votes/);
+  await vote(`--number 1 ${issue} --json`, /"passed": ?false,\s*"seats": ?2/, 1);
+  await prints('vote', /2 for `anwansi node vote --number 1 --issue 1000/);
+  for (const owner of [2, 3, 0]) await vote(`--number 1 ${issue}`, /, has passed/, owner);
+  await vote('--number 1 --least-fee 2', /MOTION_NUMBER motion 1 has already passed/);
+  await prints('vote', /issued +1,000 tokens.*number 2.*motion number 1, kind "issue"/s);
 });
 
 test('three of four owners require admission, and expel the fourth', async () => {

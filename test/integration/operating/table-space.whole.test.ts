@@ -1,4 +1,4 @@
-// Goal: operators and writers learn of the permanent limit on tables before a write fails.
+// Goal: operators and writers learn of the limit on tables before a write fails.
 // Method: make genesis files with the command. Then fill a small limit on four validator processes, and
 // read every report before and after.
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ test('genesis new names the limit, and raises it only for a closed network', asy
   const { found, cli, path, remove } = newConsortium();
   onTestFinished(remove);
   const limit = async () => (await readGenesis(path('genesis.cbor'))).genesis.tableBytes;
-  expect((await found('')).err).toMatch(/can hold 64 GiB, .* 29 days .* never be raised/);
+  expect((await found('')).err).toMatch(/can hold 64 GiB, .* 29 days .* raises? it/);
   expect(await limit()).toBeUndefined();
   const again = `genesis new --force --validator ${founders.map((name) => `${name}/validator.json`).join(' ')}`;
   for (const [flags, bytes, note] of [

@@ -10,12 +10,14 @@ import { laneSlotCountMax } from '../../../protocol/lane/common.ts';
 import { excessMax, excessOf } from '../../../protocol/ledger/accounts/transaction-price.ts';
 import { heldEpochCount, joinCountMax } from '../../../protocol/ledger/epoch-record.ts';
 import { admissions, admittedCountMax } from '../../../protocol/ledger/epochs/admission.ts';
+import { storedLimitVotes } from '../../../protocol/ledger/epochs/limit-motions.ts';
 import { motionCountMax, motionStore } from '../../../protocol/ledger/epochs/motion-store.ts';
 import { switchedIn } from '../../../protocol/ledger/epochs/switch.ts';
 import { tokensMax as tokens } from '../../../protocol/ledger/genesis.ts';
 import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import { certifiedEntry, laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
+import { storedLimits } from '../../../protocol/ledger/limits.ts';
 import {
   inboxCountMax,
   inboxPageCount,
@@ -416,6 +418,22 @@ const largest: Record<StateKeyKind, readonly Largest[]> = {
   ),
   expelled: at(({ cursor }) => motionStore(cursor).expelled, times(9 * seats, id)),
   restricted: at(({ cursor }) => motionStore(cursor).restricted, true),
+  limits: at(({ cursor }) => storedLimits(cursor), {
+    tableBytes: limit.allTableBytesMax,
+    leastFee: tokens,
+    issued: tokens,
+    passed: limit.motionNumberMax,
+    last: { kind: 'issue', to: id, tokens },
+  }),
+  'limit-votes': at(
+    ({ cursor }) => storedLimitVotes(cursor),
+    times(seats, {
+      owner: id,
+      change: { kind: 'issue', to: id, tokens },
+      castMs: timeMs,
+      count: 8,
+    }),
+  ),
   charge: at(({ cursor }) => cursor.charge(id, tokens), { tokens, failure: word(64) }),
   excess: at(({ cursor }) => excessOf(cursor), excessMax - 1),
   behind: at(({ cursor }) => behind(cursor, 'lanes'), timeMs),

@@ -499,6 +499,20 @@ export const tableTypes: readonly WireType[] = [
     'signed transaction with a motion',
   ),
   wireType(
+    signedTransactionCodec,
+    (d) => {
+      const { transaction, signature } = transactionWith(change)(d);
+      const limitChange = d.pick([
+        { kind: 'space', bytes: d.int(2 ** 50) },
+        { kind: 'issue', to: d.digest(), tokens: 1n + d.big(2n ** 64n - 2n) },
+        { kind: 'fee', tokens: d.big(2n ** 64n - 1n) },
+      ] as const);
+      const motion = { kind: 'motion', number: d.int(2 ** 48, 1), change: limitChange } as const;
+      return { transaction: { ...transaction, actions: [motion] }, signature };
+    },
+    'signed transaction with a motion on the limits',
+  ),
+  wireType(
     tableProofCodec,
     (d) => ({
       magic: tableProofMagic,

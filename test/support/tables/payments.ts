@@ -67,6 +67,8 @@ export function newPayments(network: LedgerNetwork) {
       console.log('transfers', counts, errors);
     });
     return {
+      /** How often each code has failed an attempt. */
+      errors,
       /** Waits until this many transfers are acknowledged, beyond those that have already begun. */
       progress: (count: number): Promise<void> => {
         const goal = counts.begun + count;

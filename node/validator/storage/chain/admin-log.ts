@@ -1,4 +1,4 @@
-/** The index of administrative changes to tables and machines, from the blocks that this node applied. */
+/** The index of administrative changes to tables, machines and the network, from the blocks that this node applied. */
 import { concatBytes, hex, unhex, utf8 } from '../../../../protocol/bytes.ts';
 import { codec } from '../../../../protocol/codec/codec.ts';
 import { struct, uint } from '../../../../protocol/codec/schema.ts';
@@ -26,7 +26,7 @@ export type AdminLog = {
     header: Pick<Header, 'height' | 'timeMs'>,
     events: readonly LedgerEvent[],
   ) => readonly StoreChange[];
-  /** The changes to one table or machine, newest first. They are complete from `firstHeight` on. */
+  /** The changes to one subject, newest first. They are complete from `firstHeight` on. */
   readonly read: (
     subject: Uint8Array,
     page: { readonly cursor?: string | undefined; readonly limit: number },
