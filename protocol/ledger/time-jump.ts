@@ -25,16 +25,30 @@ import { StateCursor } from './state.ts';
  */
 export const jumpTimeMsMax = timeMsMax / 2;
 
+/** An honest leader closes a gap by ordinary blocks, unless it exceeds the longest step by more than this. */
+export const jumpGapMs = 10_000;
+
 /**
- * Whether a child of `parent` in the epoch of `rules` may be a jump. A block after the end of its epoch
+ * Whether a child of `parent` in the epoch of `rules` may be a jump to `timeMs`. A block after the end of its epoch
  * cannot record skipped time, because it leaves the state unchanged. Without the index of timers, a block
  * would have to visit every second that it skips.
- * @see spec/protocol/time.md L63
+ * @see spec/protocol/time.md L63, L70
  */
-export function allowsJump(parent: ChainState, { genesis, epoch }: LedgerRules): boolean {
+export function allowsJump(
+  parent: ChainState,
+  timeMs: number,
+  { genesis, epoch }: LedgerRules,
+): boolean {
+  if (timeMs > jumpTimeMsMax) return false;
   mark('L63');
   const isOverrun = epoch === parent.header.epoch && isClosed(parent);
   const features = featuresOf(versionAt(parent.header, genesis));
+  const isShort = timeMs - parent.header.timeMs <= genesis.parameters.stepMaxMs + jumpGapMs;
+  if (features.longJumpsOnly && isShort) {
+    // Skipped time never returns, so a leader could use such jumps to slow running time.
+    mark('L70');
+    return false;
+  }
   return !isOverrun && hasTimerIndex(new StateCursor(parent.map), features);
 }
 

@@ -46,7 +46,7 @@ import type { EndedJob } from './jobs/end.ts';
 import { indexEarlierTimers } from './machines/timers.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
-import { allowsJump, jumpTimeMsMax, skipTime } from './time-jump.ts';
+import { allowsJump, skipTime } from './time-jump.ts';
 
 /** The part of a header that a leader chooses or proves; the rest follows from the items. */
 export type BlockSeal = {
@@ -159,8 +159,7 @@ function headerFault(parent: ChainState, header: Header, rules: LedgerRules): st
   )
     return code('L5', 'BLOCK_NOT_A_CHILD');
   const step = header.timeMs - above.timeMs;
-  const isTooLong =
-    step > stepMaxMs && (header.timeMs > jumpTimeMsMax || !allowsJump(parent, rules));
+  const isTooLong = step > stepMaxMs && !allowsJump(parent, header.timeMs, rules);
   if (step < stepMinMs || isTooLong) return code('L6', 'BLOCK_TIME');
   const leader = leaderOf({
     network: rules.network,

@@ -13,7 +13,7 @@ import { isClosed } from '../ledger/epochs/epoch-change.ts';
 import { proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { nextLookMs } from '../ledger/jobs/agenda.ts';
 import { StateCursor } from '../ledger/state.ts';
-import { allowsJump, jumpTimeMsMax } from '../ledger/time-jump.ts';
+import { allowsJump, jumpGapMs } from '../ledger/time-jump.ts';
 import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
@@ -192,18 +192,16 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);
 }
 
-/** A gap that exceeds the longest step by no more than this is closed by ordinary blocks. */
-const jumpGapMs = 10_000;
 /** Nobody votes for the jumps of a leader whose clock is fast, so it must not try one in every view. */
 const jumpPauseMs = 30_000;
 
 /** Whether our block on a parent is a jump to our clock. @see spec/protocol/time.md R94 */
 function isJumpDue({ now, jumpProposedMs, rules }: ReplicaState, parent: ChainState): boolean {
   const { stepMaxMs } = rules.ledger.genesis.parameters;
-  if (now - parent.header.timeMs <= stepMaxMs + jumpGapMs || now > jumpTimeMsMax) return false;
+  if (now - parent.header.timeMs <= stepMaxMs + jumpGapMs) return false;
   mark('R94');
   const hasPaused = jumpProposedMs === null || Math.abs(now - jumpProposedMs) >= jumpPauseMs;
-  return hasPaused && allowsJump(parent, rules.ledger);
+  return hasPaused && allowsJump(parent, now, rules.ledger);
 }
 
 /**

@@ -15,7 +15,7 @@ import {
 } from '../../../protocol/ledger/machines/timers.ts';
 import { StateCursor, stateKeys } from '../../../protocol/ledger/state.ts';
 import { readStateKey } from '../../../protocol/ledger/state-entry.ts';
-import { jumpTimeMsMax } from '../../../protocol/ledger/time-jump.ts';
+import { jumpGapMs, jumpTimeMsMax } from '../../../protocol/ledger/time-jump.ts';
 import { applyBlock, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { behind } from '../../../protocol/ledger/weight.ts';
 import { emptyMap, mapEntries, mapUpdate } from '../../../protocol/merkle/map.ts';
@@ -32,7 +32,7 @@ import { linesElsewhere } from '../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 import { TableWorld } from '../../support/tables/world.ts';
 
-reachEveryLine('ledger', linesElsewhere('ledger', [[63, 69]]));
+reachEveryLine('ledger', linesElsewhere('ledger', [[63, 70]]));
 
 const yearMs = 365 * 86_400_000;
 const stepMinMs = 250;
@@ -72,6 +72,15 @@ describe('a jump', () => {
     world.block([], { stepMs: yearMs });
     const runningMs = cursorOf(world).runningMs(world.tip.header.timeMs);
     expect(runningMs - world.genesis.timeMs).toBe(stepMaxMs + 2 * stepMinMs);
+  });
+
+  test.each([
+    [6, null],
+    [7, 'BLOCK_TIME'],
+  ])('that no honest leader makes is, under rules %i, refused with %s', (version, refusal) => {
+    const world = fakeWorld(4, 1, { version });
+    const steps = [0, 1, jumpGapMs, jumpGapMs + 1].map((moreMs) => stepMaxMs + moreMs);
+    expect(steps.map((stepMs) => refusalOf(world, stepMs))).toEqual([null, refusal, refusal, null]);
   });
 
   test('is refused if the end of its epoch might not fit into the state', () => {
