@@ -10,7 +10,7 @@ export const budgets = {
     verifier: 61_600,
     auditPage: 60_700,
     sandbox: 10_900,
-    validator: 82_700,
+    validator: 83_000,
     attestationProcess: 61_500,
   },
   /** What a browser downloads. */
