@@ -56,7 +56,7 @@ groups:
         expr: anwansi_disk_full_days < 14
         for: 1h
         annotations:
-          summary: At the present rate, the disk will be full within two weeks. The setting history.keep_days prunes old blocks.
+          summary: At the present rate, the disk will be full in {{ $value | printf "%.1f" }} days. To prune old blocks, set or lower history.keep_days.
       - alert: AnwansiRestarts
         expr: changes(anwansi_node_start_time_seconds[1h]) > 3
         annotations:

@@ -145,7 +145,7 @@ export function growthFinding(daysLeft: number | null, keepDays: number | undefi
   const pruning =
     keepDays === undefined
       ? 'Old blocks are kept; history.keep_days prunes them.'
-      : `Old blocks are pruned (history.keep_days = ${keepDays}).`;
+      : `Old blocks are pruned (history.keep_days = ${keepDays}), but the forecast does not count on the next pruning.`;
   const finding = { name: 'disk growth', cause: `${forecastText(daysLeft)} ${pruning}` };
   if (daysLeft === null || daysLeft >= warningDays)
     return { ...finding, state: 'ok', consequence: 'None for now.', remedy: 'Nothing to do.' };

@@ -9,7 +9,7 @@ export const freeBytesLow = 4 * 1024 ** 3;
 export const freeBytesAdvised = 5 * 1024 ** 3;
 
 export const diskRemedy =
-  'Free some space. In config.toml, set history.keep_days to prune old blocks, or lower blobs.quota_bytes.';
+  'Free some space. In config.toml, set or lower history.keep_days to prune old blocks, or lower blobs.quota_bytes.';
 
 /** The bytes that are free for this user on the disk of a directory. */
 export async function freeBytes(directory: string): Promise<number> {

@@ -46,6 +46,11 @@ const turns = (seat: string, outcome: string, values: string): History => ({
 const mirrorUp = 'up{job="anwansi-mirror"}';
 
 const alertCases: Readonly<Record<string, AlertCases>> = {
+  AnwansiDiskFilling: {
+    firing: [{ anwansi_disk_full_days: '13+0' }],
+    // A new node has no forecast, and a short dip is not a trend.
+    quiet: ['14+0', 'NaN', 'Inf', '100x29 5x30'].map((days) => ({ anwansi_disk_full_days: days })),
+  },
   AnwansiValidatorPassedOver: {
     firing: [passedOver('own', '1+0'), passedOver('other', '0x29 2x30')],
     // A validator that was restarted votes again within minutes.

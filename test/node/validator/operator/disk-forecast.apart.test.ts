@@ -110,3 +110,10 @@ test.each([
   expect(finding.cause).toContain('history.keep_days prunes');
   expect(growthFinding(days, 30).cause).toContain('history.keep_days = 30');
 });
+
+test('a node that already prunes is told what the forecast omits, and to keep less', () => {
+  const { cause, remedy } = growthFinding(5, 90);
+  expect(cause).toContain('does not count on the next pruning');
+  expect(remedy).toContain('lower history.keep_days');
+  expect(growthFinding(5, undefined).cause).not.toContain('next pruning');
+});
