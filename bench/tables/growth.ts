@@ -53,7 +53,8 @@ async function keptBytes(copy: string): Promise<number> {
     keyEncoding: 'view',
     valueEncoding: 'view',
   });
-  const [first, last] = [Uint8Array.of(0), Uint8Array.of(255)];
+  const first = Uint8Array.of(0);
+  const last = Uint8Array.of(255);
   await database.compactRange(first, last);
   for (const name of bounded)
     await database.clear({

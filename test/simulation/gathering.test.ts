@@ -70,7 +70,8 @@ test('a block that ends a group leaves out an order that waits for more', () => 
 
 test('three orders wait no longer than those of a quiet table', () => {
   const writes = busyTable();
-  const [busyMs, quietMs] = [together(writes, 3), together(start(), 3)];
+  const busyMs = together(writes, 3);
+  const quietMs = together(start(), 3);
   expect(busyMs).toBeLessThanOrEqual(quietMs + 40);
   expect(together(writes, 1)).toBeGreaterThan(busyMs + 100);
 });

@@ -66,7 +66,8 @@ test('a peer on the slowest line gets certified blocks from every height', async
 test('a state that is held for a snapshot keeps its certificate', async () => {
   const { store, thin } = await storedChain();
   const chain = world.chains[20]!;
-  const [held, other] = [serving(store, chain), serving(store, chain)];
+  const held = serving(store, chain);
+  const other = serving(store, chain);
   await held({
     kind: 'state',
     block: chain.hash,
