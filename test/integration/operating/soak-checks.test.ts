@@ -1,4 +1,5 @@
 // Goal: each check of the soak test accepts a good run, and finds the fault that it is meant for.
+// Method: small handwritten records, each with one fault.
 import { expect, test } from 'vitest';
 import {
   type Books,
