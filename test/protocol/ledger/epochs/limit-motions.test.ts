@@ -98,13 +98,15 @@ test.each(seedsUpTo(rounds(8)))('exactly the changes of a quorum pass (seed %i)'
     world.block([], { stepMs: voteBurst.pauseMs });
     const who = below(seats + 1);
     if (percent(5) && owners.includes(who)) {
-      const [seat, to] = [owners.indexOf(who), below(seats + 1)];
+      const seat = owners.indexOf(who);
+      const to = below(seats + 1);
       const entrust: Action = { kind: 'entrust', key: keyOf(world, seat), to: keyOf(world, to) };
       expect(order(world, acts(world, who, entrust))).toEqual([]);
       owners[seat] = to;
       continue;
     }
-    const [tokens, isNext] = [percent(80) ? 1n : 1_000n, percent(90)];
+    const tokens = percent(80) ? 1n : 1_000n;
+    const isNext = percent(90);
     const refusals = vote([who], issue(tokens), model.passed + (isNext ? 1 : 2));
     const counts = owners.includes(who) && isNext;
     expect(refusals.length).toBe(counts ? 0 : 1);
