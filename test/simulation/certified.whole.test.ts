@@ -127,7 +127,7 @@ describe('the invariants catch', () => {
         noTimer,
         {
           file: 'ledger/jobs/certified-draw.ts',
-          text: 'groupLifeFactor = 8',
+          text: 'groupLifeFactor = 6',
           by: 'groupLifeFactor = 8_000',
         },
         { file: 'ledger/jobs/certified-draw.ts', text: 'let count = 0;', by: 'let count = 8_000;' },

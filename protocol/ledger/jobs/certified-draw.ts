@@ -18,12 +18,21 @@ import {
   rulesOfLane,
 } from '../job-record.ts';
 import type { StateCursor } from '../state.ts';
+import { jumpGapMs } from '../time-jump.ts';
 import { orderOfLane, planOf } from './draw.ts';
 
 /** A certificate with this many voters and eight dissents fits into a block's item beside the longest value. */
 export const certifiedLaneSeatsMax = 192;
-/** A group lives for this multiple of the commit window and its declared time. */
-const groupLifeFactor = 8;
+/** A group has at least this multiple of the commit window and its declared time. */
+const groupLifeFactor = 6;
+
+/**
+ * Chain time can lag the clock by this much without a jump, and can lead it by the slack. A faulty leader can
+ * add all of it to running time at once, so a deadline must allow for it.
+ */
+function spendableMs({ stepMaxMs, clockSlackMs }: NetworkParameters): number {
+  return stepMaxMs + jumpGapMs + clockSlackMs;
+}
 
 /**
  * Gives certificate lanes to the job of a table that this block has just ordered, if the rules have them.
@@ -42,7 +51,7 @@ export function chooseCertifiedLanes(
   if (perLane > certifiedLaneSeatsMax) return;
   mark('CT5');
   const lifeMs = isGroup
-    ? groupLifeFactor * (parameters.commitWindowMs + record.slowItemMs)
+    ? spendableMs(parameters) + groupLifeFactor * (parameters.commitWindowMs + record.slowItemMs)
     : firstWindowMs(record, lanes, parameters) * windowCountOf(record.waves);
   cursor.setJob(id, { ...record, isDrawnEarly: perLane > adversarial, lifeMs });
 }

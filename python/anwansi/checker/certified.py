@@ -14,12 +14,14 @@ LANE_SEATS_MAX = 192
 VOTE = 6
 
 
-def early_draws(network: bytes, n: int, window_ms: int, block: SimpleNamespace,
+def early_draws(network: bytes, n: int, times: SimpleNamespace, block: SimpleNamespace,
                 tasks: list[SimpleNamespace]) -> Fields:
     """CT1, CT2, CT5: how the record of each task of a block ends, and the draws of that block."""
     terms: list[Fields | None] = []
     drawn: list[Fields] = []
     offset = 0
+    window_ms = times.commitWindowMs
+    spendable_ms = times.stepMaxMs + 10_000 + times.clockSlackMs
     order = permutation(n, network, block.height, 0, block.beacon)
     for task in tasks:
         k = adversarial(n, task.adversary)
@@ -30,7 +32,7 @@ def early_draws(network: bytes, n: int, window_ms: int, block: SimpleNamespace,
         most = n // size
         lanes = min(task.subtasks, most, 256)
         first_ms = window_ms + 2 * task.slowItemMs * -(-task.items // lanes)  # H26
-        life_ms = (8 * (window_ms + task.slowItemMs) if task.isGroup
+        life_ms = (spendable_ms + 6 * (window_ms + task.slowItemMs) if task.isGroup
                    else sum(first_ms * min(2**wave, 8) for wave in range(task.waves)))
         terms.append({'isDrawnEarly': size > k, 'lifeMs': life_ms})
         if size > k:

@@ -140,8 +140,8 @@ LEDGER_FUNCTIONS: dict[str, dict[str, Callable[..., object]]] = {
         'timers': timers,
     },
     'certificates': {
-        'earlyDraws': lambda network, seats, commitWindowMs, block, tasks: early_draws(
-            raw(network), seats, commitWindowMs, SimpleNamespace(**with_bytes(block)),
+        'earlyDraws': lambda network, seats, times, block, tasks: early_draws(
+            raw(network), seats, SimpleNamespace(**times), SimpleNamespace(**with_bytes(block)),
             [SimpleNamespace(**task, items=task['subtasks']) for task in tasks]),
         'certificate': certified,
     },

@@ -40,12 +40,13 @@ function taskOf(adversary: AdversaryName, subtasks: number, lossExponent = 9) {
 
 function drawCase(seats: number, tasks: readonly ReturnType<typeof taskOf>[]) {
   const block = { height: 9, hash: some('block'), beacon: some('beacon'), timeMs: 1_234 };
-  return { network: some('network'), seats, commitWindowMs: 1_000, block, tasks };
+  const times = { commitWindowMs: 1_000, stepMaxMs: 4_000, clockSlackMs: 1_000 };
+  return { network: some('network'), seats, times, block, tasks };
 }
 
-function drawnBy({ network, seats, commitWindowMs, block, tasks }: ReturnType<typeof drawCase>) {
+function drawnBy({ network, seats, times, block, tasks }: ReturnType<typeof drawCase>) {
   const world = fakeWorld(seats, 1, { version: 7 });
-  const parameters = { ...world.genesis.parameters, commitWindowMs };
+  const parameters = { ...world.genesis.parameters, ...times };
   const rules = { ...world.rules, genesis: { ...world.genesis, parameters } };
   const cursor = new StateCursor(world.tip.map);
   const {

@@ -20,6 +20,7 @@ import { certifiedWork } from '../../../../protocol/ledger/jobs/certified.ts';
 import { certifiedLaneSeatsMax } from '../../../../protocol/ledger/jobs/certified-draw.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { taskStore } from '../../../../protocol/ledger/tasks/store.ts';
+import { jumpGapMs } from '../../../../protocol/ledger/time-jump.ts';
 import { draftBlock } from '../../../../protocol/ledger/transition.ts';
 import { statementWeight } from '../../../../protocol/ledger/weight.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
@@ -476,11 +477,24 @@ describe('a group that nobody finishes', () => {
     expect(world.tip.header.timeMs - fromMs).toBeGreaterThanOrEqual(26_000);
   });
 
-  test('lives for 58 s at most', () => {
+  test('lives for less than a minute', () => {
     begin();
     const orders = [1, 2, 3, 4].map(() => world.order(table, [['a', 1]], slow));
     world.block(orders.map((order) => ordering(order)));
-    expect(scriptedLanes(world)[0]!.record.lifeMs).toBe(58_000);
+    expect(scriptedLanes(world)[0]!.record.lifeMs).toBe(58_500);
+  });
+
+  test('outlives faulty leaders that add the whole lag of chain time at once', () => {
+    begin();
+    const { lane, order } = orderGroup();
+    const { stepMaxMs, clockSlackMs } = world.genesis.parameters;
+    for (let leftMs = stepMaxMs + jumpGapMs + clockSlackMs; leftMs > 0; leftMs -= stepMaxMs)
+      world.block([], { stepMs: Math.min(leftMs, stepMaxMs) });
+    // The seats still get seven seconds by the clock.
+    for (let count = 0; count < 14; count++) world.block([], { stepMs: 500 });
+    expect(world.outcome(1, order)).toBeNull();
+    close(lane, lane.votedBy(lane.rules.order.slice(0, 2)));
+    expect(endOf(world.outcome(1, order)!.record)).toBe('done');
   });
 
   test('outlives its deadline for as long as only f seats lead, and can still be certified', () => {
@@ -503,7 +517,7 @@ describe('a group that nobody finishes', () => {
     const lead = (leader: number, stepMs: number) =>
       world.block([], { stepMs, skip: skipUntil((seat) => seat === leader) });
     for (const leader of [0, 1, 2]) lead(leader, 3_000);
-    for (const _ of [0, 1]) lead(3, 4_000);
+    for (const _ of [0, 1, 2, 3, 4]) lead(3, 4_000);
     expect(world.outcome(1, order)).toBeNull();
     lead(0, 100);
     expect(endOf(world.outcome(1, order)!.record)).toBe('TABLE_JOB_FAILED');
