@@ -25,7 +25,7 @@ import { votersOf } from '../task-payment.ts';
 import type { GroupTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, turnLossExponent } from '../tasks/task.ts';
 import { hasFormat, roomFor } from './deposit.ts';
-import { laneCountOfGroup } from './group-lanes.ts';
+import { chooseLaneCount } from './group-lanes.ts';
 import { dropTask } from './job-slots.ts';
 import { failRun, leaveRun } from './lifecycle.ts';
 import { failOrder } from './order-outcomes.ts';
@@ -128,7 +128,7 @@ export function orderGroup(
   const { timeUnits, slowItemMsMax } = groupRules[terms.allows];
   const slowItemMs = Math.min(job.slowItemMs + batchMs * timeUnits(chosen), slowItemMsMax);
   cursor.events.push({ kind: 'group-job', table, job: jobId(job) });
-  const lanes = rules.features.parts ? laneCountOfGroup(store, chosen, plan) : 1;
+  const lanes = rules.features.parts ? chooseLaneCount(cursor, table, chosen, plan) : 1;
   openJob(cursor, job, block, block.parent, {
     tier: 'ledger',
     spare: 0,

@@ -168,7 +168,7 @@ export function orderStore(cursor: StateCursor, table: Uint8Array) {
     room: () => cursor.place(countCodec, orderKeys.room(table)),
     page: (page: number) => cursor.place(pageCodec, orderKeys.page(table, page)),
     group: () => cursor.place(groupCodec, orderKeys.group(table)),
-    /** From rules 7: that of the last group which had one. */
+    /** From rules 7: that of the last group which had one, until it gives a group several lanes. */
     profile: () => cursor.place(profileCodec, orderKeys.profile(table)),
     /** The numbers of a writer's outcomes, and the time at which the last removed one had ended. */
     kept: (writer: Uint8Array) => cursor.place(keptCodec, orderKeys.kept(table, writer)),

@@ -26,6 +26,8 @@ export const partCountMax = 24;
 const runLength = 8;
 const noHint = 0;
 
+type CallCounts = { readonly counts: readonly number[]; readonly calls: number };
+
 export type CallDivision = {
   /** For each order, the part of each of its lines. Empty for an order that is not divided. */
   readonly partsOfLines: readonly Uint8Array[];
@@ -34,14 +36,33 @@ export type CallDivision = {
   readonly calls: number;
 };
 
-/** The hint of each line. An order that expects a version is left out, because it may fail without paying for work. */
-function hintsOf(order: TableOrder): Uint8Array {
-  if (order.entry !== 'transact' || order.expected !== null) return new Uint8Array(0);
-  const { lines, hints } = order;
+/** Line feeds are counted before any line is validated, so this bounds the time that a block spends on them. */
+const callCountMax = 2 ** 16;
+
+/** An order that expects a version is left out, because it may fail without paying for work. */
+function callCountOf({ entry, expected, lines }: TableOrder, countMax: number): number {
+  if (entry !== 'transact' || expected !== null) return 0;
   let count = 0;
-  for (let at = lines.indexOf(lineFeed); at >= 0; at = lines.indexOf(lineFeed, at + 1)) count++;
+  for (let at = lines.indexOf(lineFeed); at >= 0 && count < countMax; count++)
+    at = lines.indexOf(lineFeed, at + 1);
+  return count;
+}
+
+/** The number of calls in each order, and in all. The count stops at one more than a division allows. */
+export function countCalls(orders: readonly TableOrder[]): CallCounts {
+  let calls = 0;
+  const counts = orders.map((order) => {
+    const count = callCountOf(order, callCountMax + 1 - calls);
+    calls += count;
+    return count;
+  });
+  return { counts, calls };
+}
+
+/** The hint of each of an order's calls. */
+function hintsOf(order: TableOrder, count: number): Uint8Array {
   const all = new Uint8Array(count);
-  if (hints !== null) all.set(hints.subarray(0, count));
+  if (order.entry === 'transact' && order.hints !== null) all.set(order.hints.subarray(0, count));
   return all;
 }
 
@@ -54,13 +75,15 @@ function ranksOf(hintsOfOrders: readonly Uint8Array[]): ReadonlyMap<number, numb
   return new Map(used.map((hint, rank) => [hint, rank]));
 }
 
-/** Null if the calls make fewer than two parts. @see spec/protocol/parts.md PT1 */
-export function divide(orders: readonly TableOrder[]): CallDivision | null {
-  const hintsOfOrders = orders.map(hintsOf);
-  const calls = hintsOfOrders.reduce((sum, { length }) => sum + length, 0);
+/** Null if the calls make fewer than two parts, or are too many. @see spec/protocol/parts.md PT1 */
+export function divide(
+  orders: readonly TableOrder[],
+  { counts, calls }: CallCounts = countCalls(orders),
+): CallDivision | null {
   const count = Math.min(partCountMax, Math.floor(calls / runLength));
-  if (count < 2) return null;
+  if (count < 2 || calls > callCountMax) return null;
   mark('PT1');
+  const hintsOfOrders = orders.map((order, place) => hintsOf(order, counts[place]!));
   const ranks = ranksOf(hintsOfOrders);
   const sizes: number[] = [];
   let unhinted = 0;

@@ -1,10 +1,12 @@
 // Goal: under rules 7, a heavy group gets lanes of parts, which cost its writers nothing and can never hold it up.
 // Method: a bare ledger with scripted seats, whose certificates a test includes or leaves out.
 import { describe, expect, test } from 'vitest';
+import { lineFeed } from '../../../../protocol/bytes.ts';
 import { builtInAddress } from '../../../../protocol/crypto/built-in-addresses.ts';
 import { quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
-import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
+import { chooseLaneCount } from '../../../../protocol/ledger/tables/group-lanes.ts';
+import { orderOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { type ScriptedLane, scriptedLanes } from '../../../support/ledger/certified-seats.ts';
 import { linesOf } from '../../../support/tables/model.ts';
 import { type StepLine, separateLines, steppingProgram } from '../../../support/tables/parts.ts';
@@ -150,4 +152,52 @@ test('deleting a table removes its profile', () => {
   expect(world.orders(table).profile().get()).toMatchObject({ calls: 32, conflicts: 0 });
   expect(world.step([0, { kind: 'delete', table }])).toEqual([null]);
   expect(world.orders(table).profile().get()).toBe(null);
+});
+
+test('a profile gives lanes to one group, so parts never run twice without a paid group between', () => {
+  const { world, table, open, write } = begin();
+  write();
+  expect(open().lanes).toHaveLength(3);
+  for (const seat of world.genesis.seats.keys()) world.roles.set(seat, 'silent');
+  world.settle(table);
+  world.roles.clear();
+  expect([write().laneCount, write().laneCount]).toEqual([1, 3]);
+});
+
+test.each([
+  [32, 3, 2],
+  [65_536, 3, 4_096],
+  [65_537, 1, 4_096],
+  [900_000, 1, 4_096],
+])('%i line feeds get %i lanes, and choosing them weighs %i', (count, lanes, weight) => {
+  const { world, table, write } = begin();
+  write();
+  const cursor = new StateCursor(world.tip.map);
+  cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
+  const lines = new Uint8Array(count).fill(lineFeed);
+  const order = orderOf(table, world.order(table, [], { entry: 'transact', fuelMax: 1n, lines }));
+  expect(chooseLaneCount(cursor, table, [order], { perLane: 2, lanesMax: 3 })).toBe(lanes);
+  expect(cursor.load.weight).toBe(weight);
+});
+
+test('a group whose late draw has fewer lanes than items pays those lanes, and applies each call once', () => {
+  const results = [0, 3].map((skip) => {
+    const { world, table, write } = begin(30, { lossExponent: 1, adversary: '1/5' });
+    write();
+    const large = { entry: 'transact', fuel: 2n ** 24n, fuelMax: 2n ** 31n } as const;
+    const lines = linesOf(separateLines(96, 2 ** 23));
+    const order = world.order(table, [], { ...large, lines, budget: 10n ** 6n });
+    world.step([1, order]);
+    world.block([], { stepMs: 100, skip });
+    const lanes = scriptedLanes(world);
+    const shape = { items: lanes[0]!.record.items, lanes: lanes.length };
+    world.settle(table);
+    expect([endOf(world.outcome(1, order)!.record), world.surplus()]).toEqual(['done', 0n]);
+    return { shape, root: world.head(table).root };
+  });
+  expect(results.map(({ shape }) => shape)).toEqual([
+    { items: 5, lanes: 5 },
+    { items: 5, lanes: 4 },
+  ]);
+  expect(results[1]!.root).toEqual(results[0]!.root);
 });
