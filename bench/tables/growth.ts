@@ -7,6 +7,14 @@ import { join, resolve } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { wait } from '../../node/base/async.ts';
 import { type Bucket, buckets } from '../../node/base/interfaces.ts';
+import { createClient } from '../../node/client/http/http.ts';
+import {
+  groupJobKeptMs,
+  pruneGroupJobs,
+} from '../../node/validator/storage/chain/history-limit.ts';
+import { openLevelStore } from '../../node/validator/storage/level.ts';
+import { networkId } from '../../protocol/ledger/genesis.ts';
+import { emptyMap } from '../../protocol/merkle/map.ts';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
 import { importFrom } from '../support/import-from.ts';
@@ -48,7 +56,7 @@ function copyStore(site: Site): string {
 }
 
 /** The size of a store after compaction, without the bounded buckets. Deletes the store. */
-async function keptBytes(copy: string): Promise<number> {
+async function compactedBytes(copy: string): Promise<number> {
   const database = new ClassicLevel<Uint8Array, Uint8Array>(copy, {
     keyEncoding: 'view',
     valueEncoding: 'view',
@@ -67,6 +75,19 @@ async function keptBytes(copy: string): Promise<number> {
   const bytes = tables.reduce((sum, name) => sum + statSync(join(copy, name)).size, 0);
   rmSync(copy, { recursive: true });
   return bytes;
+}
+
+/** What an archive still has of a store at the end of a year. Under rules 7, it keeps the jobs of groups for 30 days. */
+async function keptBytes({ url }: Site, copy: string): Promise<number> {
+  const pruned = `${copy}-pruned`;
+  cpSync(copy, pruned, { recursive: true });
+  const network = networkId(await createClient({ url }).genesis());
+  const store = await openLevelStore({ directory: pruned, network });
+  await pruneGroupJobs(store, { timeMs: Date.now() + 2 * groupJobKeptMs, map: emptyMap });
+  await store.close();
+  const permanent = await compactedBytes(pruned);
+  const temporary = (await compactedBytes(copy)) - permanent;
+  return permanent + (temporary * groupJobKeptMs) / (365 * dayMs);
 }
 
 /** The kernel's count of the bytes that a validator has sent to the disk, on average. */
@@ -97,7 +118,8 @@ async function measure(site: Site, rate: number) {
   const perDay = dayMs / roundMs / 1e9;
   return {
     written: (after.written - before.written) * perDay,
-    kept: ((await keptBytes(after.store)) - (await keptBytes(before.store))) * perDay * 365,
+    kept:
+      ((await keptBytes(site, after.store)) - (await keptBytes(site, before.store))) * perDay * 365,
     latency: rate === 0 ? 0 : spread(times).median,
   };
 }

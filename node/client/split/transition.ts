@@ -38,7 +38,7 @@ const caveats = {
   earlierRelease:
     'This node runs an earlier release, which does not record the jobs of transitions.',
   incomplete:
-    'This node does not list all jobs of this transition. It may have run an earlier release at the time.',
+    'This node does not list all jobs of this transition. It may have run an earlier release at the time, and under rules 7 it keeps the job of a group for 30 days.',
   unproved: 'This node has not proved all jobs of this transition.',
   failed: 'The transition failed, so its receipt does not show whether it had further jobs.',
 } as const;

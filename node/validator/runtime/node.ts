@@ -53,6 +53,7 @@ import { judging } from '../network/gossip/gossip-judge.ts';
 import { seatConnections } from '../network/peers/seat-connections.ts';
 import { isReportRequest } from '../network/vote-reports.ts';
 import { prune, pruneStep } from '../storage/blobs/retention.ts';
+import { pruneGroupJobs } from '../storage/chain/history-limit.ts';
 import { impliedCertificates } from '../storage/chain/implied-certificates.ts';
 import {
   endedChanges,
@@ -358,7 +359,9 @@ function followFinal(
     parts.programs.fetchMissing();
   }
   if (Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep))
-    track(prune(store, final).then(() => undefined));
+    track(
+      prune(store, final).then(() => pruneGroupJobs(store, { ...final.header, map: final.map })),
+    );
   track(parts.history.follow(final));
   tell(parts, { kind: 'final', chain: final, ended: effect.ended, events: effect.events });
 }

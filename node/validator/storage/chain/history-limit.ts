@@ -1,4 +1,4 @@
-/** Deletes old blocks and jobs if the operator has limited the history, and records where it starts. */
+/** Deletes the jobs of old groups and, if the operator has limited the history, all old blocks and jobs. */
 
 import { mark } from '../../../../protocol/assert.ts';
 import { uint64 } from '../../../../protocol/crypto/hash.ts';
@@ -9,13 +9,14 @@ import { headerHash } from '../../../../protocol/ledger/header.ts';
 import { recordCodec } from '../../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { taskStore } from '../../../../protocol/ledger/tasks/store.ts';
+import type { StateMap } from '../../../../protocol/merkle/map.ts';
 import { sealedBlockCodec } from '../../../../protocol/replica/wire.ts';
 import { firstHeightOf, firstNeededHeight } from '../../../../protocol/snapshot/recent-blocks.ts';
 import type { Bucket, Store, StoreChange } from '../../../base/interfaces.ts';
 import { obsoleteHistory } from './history.ts';
 import { readEnded, submissionOf } from './jobs.ts';
 import { keyAfterPrefix, pages, readBlock, readUint64 } from './records.ts';
-import { tableJobKeys } from './table-jobs.ts';
+import { groupJobsBefore, tableJobKeys } from './table-jobs.ts';
 
 /** The answer may be in a part of the history that this node does not have. */
 export class HistoryError extends ProtocolError<{
@@ -109,6 +110,33 @@ export async function pruneHistory(
   // LevelDB frees deleted rows only when it rewrites their range, and no new row is ever in these ranges.
   for (const bucket of ['block', 'certificate', 'duty'] as const)
     await store.compact?.(bucket, everything, uint64(first));
+}
+
+/** How long a node can show who computed a group. Those proofs would be a third of a busy archive. */
+export const groupJobKeptMs = 30 * 86_400_000;
+/** After a jump of chain time, a month of groups can be due at once. Each pruning takes this many. */
+const prunedGroupCountMax = 16_384;
+
+/**
+ * Deletes the jobs of old groups, even in an archive. Their orders and certificates stay in the blocks.
+ * @see spec/protocol/storage.md B48
+ */
+export async function pruneGroupJobs(
+  store: Store,
+  { timeMs, map }: { readonly timeMs: number; readonly map: StateMap },
+): Promise<void> {
+  let count = 0;
+  for await (const id of groupJobsBefore(store, timeMs - groupJobKeptMs)) {
+    if (++count > prunedGroupCountMax) return;
+    // A job can outlast an outage of any length.
+    if (new StateCursor(map).job(id) !== null) continue;
+    mark('B48');
+    const rows = await jobRows(store, id);
+    await store.batch(
+      rows.map(([bucket, key]) => ({ bucket, key, value: null })),
+      { durable: false },
+    );
+  }
 }
 
 type StoredRow = readonly [Bucket, Uint8Array];

@@ -14,9 +14,10 @@ import { proveKey } from '../../../../protocol/merkle/proof.ts';
 import { digestBytes, timeMsMax } from '../../../../protocol/params.ts';
 import { taskProofShape } from '../../../../protocol/receipt/job/lane-proof.ts';
 import { countShape } from '../../../../protocol/table/encoding/rounds.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
 import { transitionJobCountMax } from '../../../api-schema/lane-views.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
-import { keyAfterPrefix, readUint64 } from './records.ts';
+import { keyAfterPrefix, pages, readUint64 } from './records.ts';
 
 const tableJobShape = struct({
   table: addressShape,
@@ -34,6 +35,10 @@ const tableKey = (table: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(1)
 /** Holds the height of the block that ordered the job. */
 const listKey = ({ table, orderedMs }: TableJob, id: Uint8Array): Uint8Array =>
   concatBytes(tableKey(table), uint64(orderedMs), id);
+
+/** Lists the jobs of groups by time, so that pruning reads only what it deletes. */
+const groupKey = (orderedMs: number, id: Uint8Array = new Uint8Array(0)): Uint8Array =>
+  concatBytes(Uint8Array.of(2), uint64(orderedMs), id);
 
 /** The rows for one final block. */
 export function tableJobChanges(
@@ -53,10 +58,14 @@ export function tableJobChanges(
       orderedMs: header.timeMs,
       proved: { task, proof: proveKey(map, key) },
     };
-    return [
+    const rows: StoreChange[] = [
       { bucket: 'tableJob', key: jobKey(id), value: tableJobCodec.encode(job) },
       { bucket: 'tableJob', key: listKey(job, id), value: uint64(header.height) },
     ];
+    // Networks of released rules keep the lanes of groups as long as their blocks.
+    if (event.kind === 'group-job' && featuresOf(header.version ?? 1).certificateLanes)
+      rows.push({ bucket: 'tableJob', key: groupKey(job.orderedMs, id), value: new Uint8Array(0) });
+    return rows;
   });
 }
 
@@ -87,5 +96,11 @@ export async function listTableJobs(
 /** The keys to delete together with a job. */
 export async function tableJobKeys(store: Store, id: Uint8Array): Promise<readonly Uint8Array[]> {
   const job = await readTableJob(store, id);
-  return job === null ? [] : [jobKey(id), listKey(job, id)];
+  return job === null ? [] : [jobKey(id), listKey(job, id), groupKey(job.orderedMs, id)];
+}
+
+/** The jobs of groups that were ordered before a time, under rules that let a node forget them. */
+export async function* groupJobsBefore(store: Store, timeMs: number): AsyncGenerator<Uint8Array> {
+  for await (const page of pages(store, 'tableJob', groupKey(0), groupKey(Math.max(0, timeMs))))
+    for (const [key] of page) yield key.slice(-digestBytes);
 }

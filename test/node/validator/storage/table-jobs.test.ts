@@ -1,23 +1,31 @@
-// Goal: the index lists exactly the jobs of each transition, and forgets them with their blocks.
+// Goal: the index lists exactly the jobs of each transition, and forgets them with their blocks or, for a
+// group under rules 7, after 30 days.
 // Method: index a ledger with bulk batches, a conversion and groups, and compare with its records.
 import { expect, test } from 'vitest';
 import { stepOfTask } from '../../../../node/api-schema/lane-views.ts';
-import { pruneHistory } from '../../../../node/validator/storage/chain/history-limit.ts';
+import {
+  groupJobKeptMs,
+  pruneGroupJobs,
+  pruneHistory,
+} from '../../../../node/validator/storage/chain/history-limit.ts';
 import { blockChanges, storeChanges } from '../../../../node/validator/storage/chain/records.ts';
 import {
   listTableJobs,
   readTableJob,
   tableJobChanges,
 } from '../../../../node/validator/storage/chain/table-jobs.ts';
+import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { tableTaskOf } from '../../../../protocol/ledger/tasks/store.ts';
+import { emptyMap } from '../../../../protocol/merkle/map.ts';
 import { openMemoryStore } from '../../../support/storage/memory-store.ts';
 import { trieScene } from '../../../support/tables/trie-scene.ts';
 
-test('each transition has its steps in order, until it is pruned', async () => {
-  const { world, table } = trieScene();
+const options = { durable: false };
+const signature = new Uint8Array(64);
+
+async function indexed(rules: number) {
+  const { world, table } = trieScene(rules);
   const store = openMemoryStore();
-  const options = { durable: false };
-  const signature = new Uint8Array(64);
   for (const chain of world.chains.slice(1)) {
     const events = world.events.at(chain.header.height - world.chains.length)!;
     const block = { header: chain.header, signature, items: [] };
@@ -30,6 +38,36 @@ test('each transition has its steps in order, until it is pruned', async () => {
         listTableJobs(store, table, { sinceMs: timeMs, beforeHeight: endedHeight }),
       ),
     );
+  return { world, store, records, lists };
+}
+
+test.each([
+  [6, 1],
+  [7, 0],
+])('under rules %i, %i job of each group stays for more than 30 days', async (rules, kept) => {
+  const { world, store, records, lists } = await indexed(rules);
+  const before = await lists();
+  const ended = before.flat().map((key) => ({ bucket: 'ended', key, value: key }) as const);
+  await store.batch(ended, options);
+  const countsAfter = async (timeMs: number, map = emptyMap) => {
+    await pruneGroupJobs(store, { timeMs: timeMs + groupJobKeptMs, map });
+    return (await lists()).map(({ length }) => length);
+  };
+  const batches = before.slice(0, 3).map(({ length }) => length);
+  expect(await countsAfter(records[3]!.timeMs)).toEqual([...batches, 1, 1]);
+  const running = world.chains.find(({ map }) => new StateCursor(map).job(before[4]![0]!))!;
+  const onlyLast = new StateCursor(running.map);
+  onlyLast.setJob(before[3]![0]!, null);
+  const lateMs = world.tip.header.timeMs;
+  expect(await countsAfter(lateMs, onlyLast.finish())).toEqual([...batches, kept, 1]);
+  expect(await countsAfter(lateMs)).toEqual([...batches, kept, kept]);
+  const left = ended.length - 2 * (1 - kept);
+  expect(await store.range('ended', {})).toHaveLength(left);
+  expect(await store.range('tableJob', {})).toHaveLength(2 * left);
+});
+
+test('each transition has its steps in order, until it is pruned', async () => {
+  const { world, store, records, lists } = await indexed(6);
   for (const [at, ids] of (await lists()).entries()) {
     const { round, version } = records[at]!;
     const steps = [];
