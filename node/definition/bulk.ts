@@ -1,5 +1,5 @@
 /**
- * The `step` of a definition: bulk operations, imports, and the building of indexes.
+ * The `step` of a definition: bulk operations, imports, the building of indexes, and the end of moves.
  *
  * A writer's messages arrive in round 1, and an author's code sees only rows of its collection there. All
  * messages of round 2 come from this file, and go to an index entry, an index state or the settings.
@@ -19,11 +19,12 @@ import {
 import { parserOf, type ValueParser } from './inputs.ts';
 import { indexStatePrefix, settingsKey, sliceCount, sliceOf } from './keys.ts';
 import { pendingMoveText } from './list.ts';
-import { collectionOfKey } from './moves.ts';
+import { movesOf } from './migrations.ts';
+import { collectionOfKey, moveAt } from './moves.ts';
 import { type Refuser, refusalText } from './refusals.ts';
 import { settingsRules } from './rows.ts';
 import { type StoredText, sorted, type ValueFunctions } from './stored.ts';
-import type { TableDefinition, TableOperation } from './types.ts';
+import type { DataDeclaration, TableDefinition, TableOperation } from './types.ts';
 import { takenText, unbuiltText } from './upkeep.ts';
 
 /** The context that the runtime gives to `step`. It is one object for all messages of a call. */
@@ -65,6 +66,7 @@ const removal = {};
 const remove = taking(0, 'remove', () => removal);
 const bulkFields = ['bulk', 'settings', 'input'];
 const reindexFields = ['reindex', 'from', 'to'];
+const endMovesFields = ['endMoves'];
 
 export function checkAllowed({ allow }: TableOperation, caller: object, refuse: Refuser): void {
   if (allow!(caller) !== true) refuse('not-allowed', 'this writer may not run the operation');
@@ -202,6 +204,14 @@ function reindex(state: StepState, row: unknown, message: Record<string, unknown
   return kept;
 }
 
+/** Deletes the index states of all former collections. A row that has yet to move fails the whole batch. */
+function endMoves({ context, refuse }: StepState, data: DataDeclaration, row: unknown): unknown {
+  const { key, isEach } = context;
+  if (!isEach) return refuse('invalid-input', 'expected endMoves for each row');
+  if (moveAt(data, key, row) !== undefined) refuse('index-incomplete', `${key} has yet to move`);
+  return movesOf(data).some(({ from }) => key === indexStatePrefix + from) ? null : row;
+}
+
 function deliver({ context, collections }: StepState, row: unknown, message: unknown): unknown {
   const { key, refuse } = context;
   if (key === settingsKey)
@@ -255,6 +265,7 @@ export function stepOf({ data, operations }: TableDefinition, values: ValueFunct
     if (context.round > 1) return deliver(state, row, message);
     if (hasOnly(message, bulkFields)) return changeRow(state, row, message);
     if (hasOnly(message, reindexFields)) return reindex(state, row, message);
+    if (hasOnly(message, endMovesFields)) return endMoves(state, data, row);
     return refuse('invalid-input', 'expected { bulk, settings, input } or { reindex, from, to }');
   };
 }

@@ -100,7 +100,6 @@ export function runOnce(
     runtime.jsonWithin(reply, replyBytesMax) !== undefined ||
     fitsBytes(JSON.stringify(reply), replyBytesMax);
   demand(isShort, 'the reply of a call with an id can have at most 1 KiB');
-  const isSweeping = digest < '02';
-  if (isSweeping) removeExpired(call, caller, lifetimeMs);
+  if (runtime.isSweeping(digest)) removeExpired(call, caller, lifetimeMs);
   return { reply };
 }

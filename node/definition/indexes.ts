@@ -119,7 +119,7 @@ export function collectionRules(
     indexNames: names,
     isUnique: names.map((index) => indexes[index]!.unique === true),
     ids,
-    moves: movesInto(data, name),
+    moves: movesInto(data, name, refuse),
     patterns,
     upgrade: (key, stored, applied) => upgrade(stored, key, invalid, applied),
     unknownField,

@@ -2,9 +2,9 @@
 import { hasOnly, isRecord } from './checks.ts';
 import { checkedCount } from './counters.ts';
 import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
-import { fitsBytes, indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
-import { moveOfRow, movesOf, throwing } from './migrations.ts';
-import { collectionOfKey, keyIn } from './moves.ts';
+import { fitsBytes, indexStatePrefix, settingsKey, sliceCount } from './keys.ts';
+import { throwing } from './migrations.ts';
+import { collectionOfKey, keyIn, moveAt } from './moves.ts';
 import type { Refuser } from './refusals.ts';
 import { checkSettingsSize, settingsValues } from './rows.ts';
 import type { RunningCall } from './runtime.ts';
@@ -91,8 +91,8 @@ function inspectRow(
   found: RowFindings,
 ): void {
   found.failedAt = 'id';
-  const id = isStorable(key) ? rules.ids.textOfKey(key) : null;
-  if (id === null) throwing(`the key ${key} is too long, or its id has another form`);
+  const id = rules.ids.textOfKey(key);
+  if (id === null) throwing(`the key ${key} is not valid, or its id has another form`);
   found.failedAt = 'migration';
   const upgraded = rules.upgrade(key, stored, found.migrations);
   const displaced = displacedField(stored, upgraded, found.to !== undefined);
@@ -124,7 +124,6 @@ export function inspectRows(
   data: DataDeclaration,
   keys: string[],
 ): RowFindings[] {
-  const moves = movesOf(data);
   const known = new Map<string, CollectionRules>();
   const rulesOf = (name: string): CollectionRules => {
     if (!known.has(name)) known.set(name, collectionRules(data, name, refuse, call.runtime));
@@ -146,7 +145,7 @@ export function inspectRows(
       found.incomplete = indexNames.filter((index) => !isBuilt(index));
       found.enforced = indexNames.filter((index, at) => isUnique[at] && isBuilt(index));
     } else {
-      const move = moveOfRow(moves, name, stored);
+      const move = moveAt(data, key, stored);
       if (move === undefined) found.isStranded = true;
       else found.migrations!.push(data.migrations!.indexOf(move));
       if (move?.into == null) return;

@@ -6,17 +6,23 @@
 
 import { isStorable } from './keys.ts';
 import { moveOfRow, movesOf } from './migrations.ts';
-import type { DataDeclaration } from './types.ts';
+import type { Refuser } from './refusals.ts';
+import { idRules } from './row-ids.ts';
+import type { CollectionMove, DataDeclaration } from './types.ts';
 
-export type FormerRow = { readonly from: string; readonly key: string; readonly stored: unknown };
+export type LocatedRow = { readonly key: string; readonly stored: unknown };
 
 export type IncomingMoves = {
   /** The former collections that have a move into this one. */
   readonly sources: readonly string[];
   /** Where the row with a key could still be. */
   readonly formerKeys: (key: string) => string[];
-  /** @param storedAt - Returns the row at one of the `formerKeys`, or null. */
-  readonly formerRow: (key: string, storedAt: (key: string) => unknown) => FormerRow | null;
+  /**
+   * The row with a key, even if it has yet to move there. Refuses the call if several rows claim the key, because
+   * any choice would let the writer of one hide the other.
+   * @param storedAt - Returns the row at the key or at one of its `formerKeys`, or null.
+   */
+  readonly find: (key: string, storedAt: (key: string) => unknown) => LocatedRow | null;
 };
 
 export const collectionOfKey = (key: string): string => key.slice(0, Math.max(0, key.indexOf(':')));
@@ -25,7 +31,20 @@ export const collectionOfKey = (key: string): string => key.slice(0, Math.max(0,
 export const keyIn = (collection: string, key: string): string =>
   collection + key.slice(key.indexOf(':'));
 
-export function movesInto(data: DataDeclaration, name: string): IncomingMoves {
+/** The move that takes a row. Without one, or if the row's id does not suit the new collection, it is *stranded*. */
+export function moveAt(
+  data: DataDeclaration,
+  key: string,
+  stored: unknown,
+): CollectionMove | undefined {
+  const move = moveOfRow(movesOf(data), collectionOfKey(key), stored);
+  if (move?.into == null) return move;
+  const to = keyIn(move.into, key);
+  const { textOfKey } = idRules(move.into, data.rows[move.into]!.idParts);
+  return isStorable(to) && textOfKey(to) !== null ? move : undefined;
+}
+
+export function movesInto(data: DataDeclaration, name: string, refuse: Refuser): IncomingMoves {
   const moves = movesOf(data);
   const sources = [...new Set(moves.filter(({ into }) => into === name).map(({ from }) => from))];
   const formerKeys = (key: string): string[] =>
@@ -33,14 +52,17 @@ export function movesInto(data: DataDeclaration, name: string): IncomingMoves {
   return {
     sources,
     formerKeys,
-    formerRow: (own, storedAt) => {
-      for (const key of formerKeys(own)) {
+    find: (own, storedAt) => {
+      if (!isStorable(own)) return null;
+      let found: LocatedRow | null = null;
+      for (const key of [own, ...formerKeys(own)]) {
         const stored = storedAt(key);
-        const from = collectionOfKey(key);
-        if (stored !== null && moveOfRow(moves, from, stored)?.into === name)
-          return { from, key, stored };
+        if (stored === null) continue;
+        if (key !== own && moveOfRow(moves, collectionOfKey(key), stored)?.into !== name) continue;
+        if (found !== null) refuse('row-exists', `${found.key} and ${key} have the same id`);
+        found = { key, stored };
       }
-      return null;
+      return found;
     },
   };
 }

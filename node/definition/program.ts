@@ -5,7 +5,7 @@ import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { parserOf } from './inputs.ts';
 import { inspectRows } from './inspect.ts';
-import { settingsKey } from './keys.ts';
+import { settingsKey, textHash } from './keys.ts';
 import { migrationText } from './migrations.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
 import { finishRepairs, repairRows } from './repair.ts';
@@ -45,6 +45,8 @@ export type DefinitionOutline = {
   /** The remaining fields are missing in runtime 2, and if the definition has no such thing. */
   readonly counters?: readonly string[];
   readonly idParts?: Readonly<Record<string, readonly IdPartType[]>>;
+  /** By COLLECTION.INDEX, a hash of the source text of its functions. */
+  readonly indexSources?: Readonly<Record<string, { hash: number; isUnique: boolean }>>;
   /** `from` is the former collection of a move. */
   readonly migrations?: readonly { readonly text: string; readonly from?: string }[];
 };
@@ -53,7 +55,6 @@ export type PreparedBulk = { readonly collection: string; readonly settings: unk
 
 /** 128 bits. Only a caller's own messages are compared, so a collision could harm nobody else. */
 const digestLength = 32;
-const messageBytesMax = 16_384;
 
 const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
   transaction: ['input', 'id', 'createdMs'],
@@ -63,11 +64,21 @@ const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
   import: ['prepare'],
 };
 
+/** The bundler appends a number to a variable whose name is also in use elsewhere. */
+const sourceHash = (text: string): number =>
+  textHash(text.replace(/(?<![\w$.'"`])([A-Za-z_$]+)\d+\b/g, '$1'));
+
 function outlineOf({ data, operations }: TableDefinition): DefinitionOutline {
   const kinds = Object.entries(operations).map(([name, { kind }]) => [name, kind]);
   const indexes = Object.entries(data.rows).map(([name, one]) => [name, Object.keys(one.indexes)]);
   const idParts = Object.entries(data.rows).flatMap(([name, one]) =>
     one.idParts ? [[name, one.idParts]] : [],
+  );
+  const indexSources = Object.entries(data.rows).flatMap(([name, one]) =>
+    Object.entries(one.indexes).map(([index, { group, sort, unique }]) => [
+      `${name}.${index}`,
+      { hash: sourceHash(`${group} ${sort}`), isUnique: unique === true },
+    ]),
   );
   const migrations = data.migrations?.map((one) => ({
     text: migrationText(one),
@@ -78,6 +89,7 @@ function outlineOf({ data, operations }: TableDefinition): DefinitionOutline {
     indexes: Object.fromEntries(indexes),
     ...(data.counters && { counters: Object.keys(data.counters) }),
     ...(idParts.length > 0 && { idParts: Object.fromEntries(idParts) }),
+    ...(indexSources.length > 0 && { indexSources: Object.fromEntries(indexSources) }),
     ...(migrations && { migrations }),
   };
 }
@@ -88,7 +100,7 @@ type MessageHandler = (message: Record<string, unknown>, context: PlainContext) 
 function handlersFor(
   call: RunningCall,
   { data, options: { ids = {}, passkeys } }: TableDefinition,
-  { runSigned, hashJson, jsonWithin, trimStreams }: ProvidedFunctions,
+  { runSigned, hashJson, trimStreams }: ProvidedFunctions,
 ): (operation: TableOperation) => MessageHandler {
   const { lifetimeMs = idLifetimeMsDefault } = ids;
   const { reading, writing: db } = databasesOf(call, data);
@@ -148,9 +160,8 @@ function handlersFor(
           const isOwner = plain.owners.includes(writer);
           const context = { db, table, timeMs, refuse, emit, newId, writer, isOwner };
           if (id === undefined && createdMs === undefined) return { reply: run(context, input) };
-          // The host has sorted the fields of the input, so both give the same text.
-          const parts = [plain.key, id, createdMs, input];
-          const text = jsonWithin(parts, messageBytesMax) ?? JSON.stringify(parts);
+          // A retry may have run under runtime 2, so this text must never change.
+          const text = JSON.stringify([plain.key, id, createdMs, input]);
           const digest = hashJson(text).slice(0, digestLength);
           const identified = { caller: callerOf(plain), id, createdMs, digest, lifetimeMs };
           deriveIdsFrom([identified.caller, digest]);
@@ -196,7 +207,8 @@ function runBuiltIn(
   if (key === '$describe') return outlineOf(definition);
   if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
   if (key === '$migrate' && message === 'finish') {
-    if (!owners.includes(from.writer)) call.refuse('not-allowed', 'only an owner can finish');
+    if (owners.length !== 1 || owners[0] !== from.writer)
+      call.refuse('not-allowed', 'only the sole owner of a table can finish');
     return finishRepairs(call, definition.data);
   }
   if (!Array.isArray(message) || !message.every((one) => typeof one === 'string'))

@@ -2,17 +2,18 @@
  * The built-in transaction `$migrate`, which stores rows as operations see them, and corrects index entries.
  *
  * It takes any keys, and changes no row as operations see it, so every writer may send it, and any number of
- * times. An index that it finds wrong becomes incomplete. A program cannot know that it has been given all keys,
- * so an owner says when the repairs are finished.
+ * times. An index that it finds wrong becomes incomplete. A transaction cannot know that it has been given all keys,
+ * so a table's only owner, who could also edit the index state, may say when the repairs are finished. Everyone
+ * else needs the batches of `bulk.ts`, which reach every row.
  */
 import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
 import { indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
-import { moveOfRow, movesOf } from './migrations.ts';
-import { collectionOfKey, keyIn } from './moves.ts';
+import { movesOf } from './migrations.ts';
+import { collectionOfKey, keyIn, moveAt } from './moves.ts';
 import { checkSettingsSize, settingsValues } from './rows.ts';
 import type { RunningCall } from './runtime.ts';
 import type { DataDeclaration } from './types.ts';
-import { deleteFormer, takenText, upkeepOf } from './upkeep.ts';
+import { deleteFormer, markIncomplete, takenText, upkeepOf } from './upkeep.ts';
 
 type RepairedCollection = {
   /** The indexes that this call has marked as incomplete. */
@@ -22,12 +23,9 @@ type RepairedCollection = {
   readonly rules: CollectionRules;
 };
 
-function markIncomplete({ call: { rows }, name, marked }: RepairedCollection, index: string): void {
-  if (marked.has(index)) return;
+function markOnce({ call, name, marked }: RepairedCollection, index: string): void {
+  if (!marked.has(index)) markIncomplete(call, name, index);
   marked.add(index);
-  const state = rows.get(indexStatePrefix + name) as IndexState;
-  if (state[index]?.built)
-    rows.set(indexStatePrefix + name, { ...state, [index]: { ...state[index], built: 0 } });
 }
 
 /** Whether the value of an entry is the id of a row that should have that entry. */
@@ -60,7 +58,7 @@ function repairRow(collection: RepairedCollection, id: string): void {
         call.refuse('row-exists', takenText(entry!, id, holder));
       rows.set(entry!, id);
     }
-    if (isOldLeft || holder !== id) markIncomplete(collection, rules.indexNames[at]!);
+    if (isOldLeft || holder !== id) markOnce(collection, rules.indexNames[at]!);
   }
 }
 
@@ -68,18 +66,17 @@ function repairEntry(collection: RepairedCollection, index: string, key: string)
   const { rows } = collection.call;
   if (isOwnEntry(collection, key, rows.get(key))) return;
   rows.set(key, null);
-  markIncomplete(collection, index);
+  markOnce(collection, index);
 }
 
 function moveRow(collection: RepairedCollection, formerKey: string, stored: unknown): void {
   const { call, name, rules } = collection;
   const key = keyIn(name, formerKey);
-  const id = isStorable(key) ? rules.ids.textOfKey(key) : null;
-  if (id === null) call.refuse('invalid-row', `${formerKey} has no valid id of ${name}`);
-  if (call.rows.get(key) !== null) call.refuse('row-exists', key);
+  // This refuses the call if another row claims the key.
+  rules.moves.find(key, call.rows.get);
   deleteFormer(call, collectionOfKey(formerKey), formerKey);
   call.rows.set(key, stored);
-  repairRow(collection, id!);
+  repairRow(collection, rules.ids.textOfKey(key)!);
 }
 
 function repairSettings(call: RunningCall, data: DataDeclaration): void {
@@ -114,7 +111,7 @@ export function repairRows(call: RunningCall, data: DataDeclaration, keys: strin
       if (index !== undefined) repairEntry(collection, index, key);
       else if (id !== null) repairRow(collection, id);
     } else if (moves.some(({ from }) => from === name)) {
-      const into = index === undefined ? moveOfRow(moves, name, stored)?.into : null;
+      const into = index === undefined ? moveAt(data, key, stored)?.into : null;
       if (into === null) deleteFormer(call, name, key);
       else if (into !== undefined) moveRow(open(into), key, stored);
     }

@@ -38,7 +38,8 @@ export type RuntimeFunctions = ValueFunctions & {
   readonly append: (key: string, entry: unknown, keptFromMs: number) => void;
   /** Lets the call's appends remove entries from before their `keptFromMs`, with the keys that it has left. */
   readonly trimStreams: () => void;
-  /** `cleanup.js` explains these two. */
+  /** `cleanup.js` explains these three. */
+  readonly isSweeping: (hash: string) => boolean;
   readonly spareKeys: (wanted: number) => number;
   readonly removeExpired: (
     range: RangeRead & { readonly removedMax: number; readonly keptFromMs: number },

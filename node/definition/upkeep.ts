@@ -22,16 +22,20 @@ export const unbuiltText = (collection: string, index: string): string =>
 
 /** The row with a key, even if it has yet to move there. */
 export function storedRow({ rows }: RunningCall, { moves }: CollectionRules, key: string): unknown {
-  if (!isStorable(key)) return null;
-  const stored = rows.get(key);
-  if (stored !== null || moves.sources.length === 0) return stored;
-  return moves.formerRow(key, rows.get)?.stored ?? null;
+  if (moves.sources.length > 0) return moves.find(key, rows.get)?.stored ?? null;
+  return isStorable(key) ? rows.get(key) : null;
 }
 
 /** Deletes a row or an entry of a former collection, whose indexes no program can then take for complete. */
 export function deleteFormer({ rows, runtime }: RunningCall, from: string, key: string): void {
   rows.set(key, null);
   if (runtime.rowText(indexStatePrefix + from) !== '{}') rows.set(indexStatePrefix + from, {});
+}
+
+export function markIncomplete({ rows }: RunningCall, name: string, index: string): void {
+  const state = rows.get(indexStatePrefix + name) as IndexState;
+  if (state[index]?.built)
+    rows.set(indexStatePrefix + name, { ...state, [index]: { ...state[index], built: 0 } });
 }
 
 export function upkeepOf(
@@ -72,13 +76,17 @@ export function upkeepOf(
     moveIn: (id) => {
       const { rows } = call;
       const key = rules.ids.keyOf(id);
-      const former = rows.get(key) === null ? moves.formerRow(key, rows.get) : null;
-      if (former === null) return;
-      deleteFormer(call, former.from, former.key);
+      const former = moves.find(key, rows.get);
+      if (former === null || former.key === key) return;
+      deleteFormer(call, collectionOfKey(former.key), former.key);
       rows.set(key, former.stored);
-      // If a unique value is taken, the deployment reports that, and the row can still be changed.
-      for (const entry of rules.storedEntries(id, former.stored))
-        if (entry !== null && rows.get(entry) === null) rows.set(entry, id);
+      for (const [at, entry] of rules.storedEntries(id, former.stored).entries()) {
+        if (entry === null) continue;
+        const holder = rows.get(entry);
+        if (holder === null) rows.set(entry, id);
+        // The deployment reports a unique value that is taken, and the row can still be changed or deleted.
+        else if (holder !== id) markIncomplete(call, name, indexNames[at]!);
+      }
     },
     writeEntries: (id, before, after) => {
       writtenId = id;

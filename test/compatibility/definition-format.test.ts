@@ -200,6 +200,11 @@ describe.each([2, 3] as const)('runtime %i', (runtime) => {
           load: 'import',
         },
         indexes: { items: ['all', 'byTag', 'byRank', 'bySign'], counts: ['byValue'] },
+        ...(runtime === 3 && {
+          indexSources: expect.objectContaining({
+            'items.byTag': { hash: expect.any(Number), isUnique: false },
+          }),
+        }),
       },
     });
   });

@@ -43,7 +43,7 @@ export async function builtProgram(bytes: Uint8Array): Promise<MemoryProgram> {
 export type MemoryState = {
   readonly clock: { timeMs: number };
   readonly createdMs: number;
-  readonly owner: Uint8Array;
+  readonly owners: readonly Uint8Array[];
   /** The limit of each transaction. */
   readonly fuel: bigint;
   program: MemoryProgram;
@@ -65,7 +65,8 @@ export function emptyState(
   const queue = Promise.resolve();
   const changed = Promise.withResolvers<void>();
   const clock = { timeMs };
-  return { clock, createdMs: timeMs, owner, fuel, program, view, version: 0, queue, changed };
+  const owners = [owner];
+  return { clock, createdMs: timeMs, owners, fuel, program, view, version: 0, queue, changed };
 }
 
 export function wakeWatchers(state: MemoryState): void {
@@ -111,9 +112,9 @@ function latestVersion(state: MemoryState): OpenedVersion {
 }
 
 async function sendLine(state: MemoryState, writer: Uint8Array, line: string): Promise<SentCall> {
-  const { view, clock, createdMs, owner, fuel } = state;
+  const { view, clock, createdMs, owners, fuel } = state;
   const host = hostOf(state);
-  const terms = { writer, fuel, timeMs: clock.timeMs, owners: [owner], createdMs };
+  const terms = { writer, fuel, timeMs: clock.timeMs, owners, createdMs };
   const { root, failure, ran } = await runLoneTransaction(host, view.root, line, terms);
   if (failure !== null) throw failureError(failure, null, () => 'the order has failed');
   const { outcome, source } = ran!;

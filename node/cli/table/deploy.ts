@@ -131,7 +131,7 @@ export async function deployProgram(
       program: formatCid(cid),
     });
     const target: DeploymentTarget = {
-      latest: access.latest,
+      access,
       install: async () => {
         if (isInstalled) await tables.configure(table, { program });
         const read = async () => {

@@ -5,6 +5,7 @@
  * 2. The program is installed. From then on, its reads migrate old rows (`node/definition/migrations.ts`).
  * 3. A second survey finds what is still to do, including what writers have stored since the first. `pieces.ts`
  *    sends those keys to `$migrate`. The new program creates no such work, so one survey finds all of it.
+ * 4. `finish.ts` tells the program that its indexes are complete and its moves are done.
  *
  * No step keeps any state, so an interrupted deployment continues when it is run again.
  */
@@ -13,13 +14,14 @@ import type { TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
 import { askWithRows } from '../typed/reads.ts';
+import { finishDeployment } from './finish.ts';
 import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
 import {
+  changedIndexes,
   type DeploymentPlan,
   droppedMigrations,
   planOf,
   unfinishedText,
-  uniqueDangers,
 } from './plan.ts';
 import { type RowSurvey, type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
 
@@ -28,7 +30,8 @@ export type NewProgram = Pick<OpenedVersion, 'programId'> & {
   readonly runtime: number;
 };
 
-export type DeploymentTarget = Pick<TableAccess, 'latest'> & {
+export type DeploymentTarget = {
+  readonly access: TableAccess;
   /** Resolves when the new program is the table's, and returns a version that has it. */
   readonly install: () => Promise<OpenedVersion>;
   /** Rejects if the table has another program by now. */
@@ -59,13 +62,17 @@ function throwIfFailed(failed: FailedRepair | null): void {
   if (failed !== null) throw unfinished(`${JSON.stringify(failed.key)}: ${failed.reason}`);
 }
 
+function throwIfLate([danger]: readonly string[]): void {
+  if (danger !== undefined) throw unfinished(`rows have changed since the plan: ${danger}`);
+}
+
 async function migrate(
-  { send }: DeploymentTarget,
+  { access, send }: DeploymentTarget,
   version: OpenedVersion,
   program: SurveyedProgram,
   before: DefinitionOutline,
   { onProgress, ...options }: DeploymentOptions,
-): Promise<void> {
+): Promise<RowSurvey> {
   const survey = await surveyRows(version, program, {
     ...options,
     onProgress: (done, total) => onProgress?.('checking', done, total),
@@ -74,11 +81,13 @@ async function migrate(
       throwIfFailed(await sendRepairs(send, keys, report));
     },
   });
-  const { dangers, needsRepairs } = planOf(before, program.outline, survey);
-  if (dangers.length > 0) throw unfinished(`rows have changed since the plan: ${dangers[0]}`);
-  if (!needsRepairs) return;
-  const { cause, refusal } = await send({ key: '$migrate', message: 'finish' });
-  if (cause !== null) throw unfinished(refusal || cause);
+  const { dangers, needsRepairs } = planOf(before, program.outline, survey, true);
+  throwIfLate(dangers);
+  const reason = needsRepairs
+    ? await finishDeployment(access, send, program.outline, survey)
+    : null;
+  if (reason !== null) throw unfinished(reason);
+  return survey;
 }
 
 /** Operations have seen rows in their migrated form, so a definition without the migration would change them back. */
@@ -124,23 +133,30 @@ export async function prepareDeployment(
     rowCountMax,
     onProgress: (done, total) => onProgress?.('checking', done, total),
   });
-  const plan = planOf(before, outline, survey);
+  const isInstalled = programId === version.programId;
+  const plan = planOf(before, outline, survey, isInstalled);
   const dangers = [...plan.dangers];
-  if (programId !== version.programId)
+  const warnings = [...plan.warnings];
+  if (!isInstalled) {
+    const changed = changedIndexes(before, outline, survey);
+    warnings.push(...changed.warnings);
     dangers.push(
       // A row that is rejected has no entries, so every index would seem to change.
-      ...(dangers.length === 0 ? uniqueDangers(survey) : []),
+      ...(dangers.length === 0 ? changed.dangers : []),
       ...(await unfinishedDangers(version, before, outline, rowCountMax)),
     );
+  }
   const run: PreparedDeployment['run'] = async (target) => {
     if (dangers.length > 0) throw new TableError('TABLE_DEPLOY_REFUSED', dangers[0]!);
     let installed = await target.install();
     if (installed.version === version.version && !plan.needsRepairs) return installed.version;
     const evidence = evidenceOf(survey);
     throwIfFailed(await sendRepairs(target.send, evidence));
-    if (evidence.length > 0) installed = await target.latest({});
-    await migrate(target, installed, program, before, options);
-    return (await target.latest({})).version;
+    if (evidence.length > 0) installed = await target.access.latest({});
+    const second = await migrate(target, installed, program, before, options);
+    // A row that was stranded meanwhile is reported only now, so that it cannot keep lists and writes refused.
+    throwIfLate(planOf(before, outline, second, isInstalled).dangers);
+    return (await target.access.latest({})).version;
   };
-  return { ...plan, dangers, isWhole: survey.isWhole, run };
+  return { ...plan, dangers, warnings, isWhole: survey.isWhole, run };
 }

@@ -46,6 +46,8 @@ function dangerText(danger: Danger, before: DefinitionOutline, after: Definition
       const start = `no operation could reach ${rows} of ${subject}, such as ${example}`;
       if (before.counters?.includes(subject))
         return `${start}; keep the counters, or delete them with the migration ${deletion}`;
+      if (after.migrations?.some(({ from }) => from === subject))
+        return `${start}; let a move take each row, into a collection whose name and idParts suit its id, or delete the rows`;
       return `${start}; declare the migration { from: '${subject}', into: '${into}' }, or ${deletion} to delete the rows`;
     }
     case 'erased':
@@ -92,11 +94,27 @@ function idDangers(before: DefinitionOutline, after: DefinitionOutline, survey: 
   });
 }
 
-/** Until the first repair, the new program would trust the old entries, and could accept a repeated value. */
-export function uniqueDangers({ indexes, enforced }: RowSurvey): string[] {
-  return [...indexes.keys()]
-    .filter((index) => enforced.has(index))
-    .map((index) => `the values of the unique index ${index} change; give the index a new name`);
+/**
+ * Until its first repair, the new program trusts an index whose values change. The rows can show such a change, but
+ * a writer can also store the first such row after the survey, so a changed source text counts too.
+ */
+export function changedIndexes(
+  { indexSources: before = {} }: DefinitionOutline,
+  { indexSources: after = {} }: DefinitionOutline,
+  { indexes, enforced }: RowSurvey,
+): Pick<DeploymentPlan, 'dangers' | 'warnings'> {
+  const dangers: string[] = [];
+  const warnings: string[] = [];
+  for (const [index, { hash, isUnique }] of Object.entries(after)) {
+    const isEdited = before[index]?.isUnique === isUnique && before[index].hash !== hash;
+    if (isUnique && (isEdited || (indexes.has(index) && enforced.has(index))))
+      dangers.push(`the unique index ${index} changes; give the index a new name`);
+    else if (isEdited)
+      warnings.push(
+        `the index ${index} changes, so its lists can be wrong until the deployment has checked it; a new name for the index avoids that`,
+      );
+  }
+  return { dangers, warnings };
 }
 
 /** The numbers of the installed migrations that the new definition lacks. */
@@ -110,10 +128,12 @@ export function unfinishedText(text: string, rows: number): string {
   return `the installed migration "${text}" has not been stored in ${counted(rows, 'row')}; keep it until a deployment has finished, or abandon it with \`anwansi table configure\``;
 }
 
+/** @param isInstalled - Whether the table already has the program of `after`. */
 export function planOf(
   before: DefinitionOutline,
   after: DefinitionOutline,
   survey: RowSurvey,
+  isInstalled: boolean,
 ): DeploymentPlan {
   const migrations = (after.migrations ?? []).flatMap(({ text }, number) => {
     const rows = survey.migrated[number];
@@ -133,7 +153,7 @@ export function planOf(
   const known = [...collectionsOf(before), ...(before.migrations ?? []).map(({ from }) => from)];
   // Rows that the installed program cannot reach either must not block every later deployment.
   const isOld = ({ kind, subject }: Danger): boolean =>
-    kind === 'stranded' && !known.includes(subject);
+    kind === 'stranded' && (isInstalled || !known.includes(subject));
   const textsOf = (dangers: readonly Danger[]): string[] =>
     dangers.map((danger) => dangerText(danger, before, after)).sort();
   const dangers = [...survey.dangers.values()];

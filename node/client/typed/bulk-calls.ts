@@ -60,7 +60,7 @@ function hasFailedWith(error: unknown, code: string): boolean {
   return error instanceof TableError && error.code === code && !Reflect.get(error, 'mayBeApplied');
 }
 
-async function applyToEach(
+export async function applyToEach(
   access: TableAccess,
   each: unknown,
   options: TicketedOptions,

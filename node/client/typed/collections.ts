@@ -55,7 +55,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
   const { schema, indexes, idParts } = data.rows[name]!;
   const refuse = refuserOf(name);
   const ids = idRules(name, idParts);
-  const moves = movesInto(data, name);
+  const moves = movesInto(data, name, refuse);
   const idAt = (key: string): RowId => ids.idOf(ids.textOfKey(key)!);
   let values: StoredValues | undefined;
   const read = (key: string, stored: unknown): unknown => {
@@ -100,7 +100,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     const keys = [key, ...moves.formerKeys(key)].filter(isStorable);
     const found = await readRows(opened, keys);
     const storedAt = (one: string): unknown => found[keys.indexOf(one)] ?? null;
-    const stored = storedAt(key) ?? moves.formerRow(key, storedAt)?.stored ?? null;
+    const stored = moves.find(key, storedAt)?.stored ?? null;
     const value = stored === null ? null : (await listedAt(opened)).read(key, stored);
     return { value, version: opened.version, timeMs: opened.timeMs };
   };

@@ -8,10 +8,16 @@ const keyCountMax = 1024;
  * @param native - The function of `native/native.c`.
  * @param access - The keys that the message has read, with repeats, and its writes. `hiddenLines` collects lines
  *   of output, which no read of the message sees.
+ * @param timeOfCall - Returns the message's `timeMs`.
  */
-export function cleanupOf(native, { reads, writes, hiddenLines }) {
+export function cleanupOf(native, { reads, writes, hiddenLines }, timeOfCall) {
   let reservedCount = 0;
   return {
+    /**
+     * Whether the call with a hash, in hexadecimal, removes expired rows. For every hash, that is so in exactly one
+     * of any 128 consecutive milliseconds, so a caller gains nothing by choosing its hash.
+     */
+    isSweeping: (hash) => (((+('0x' + hash.slice(0, 2)) >> 1) + timeOfCall()) & 127) === 0,
     /** How many of `wanted` further keys the message can still read or write. */
     spareKeys: (wanted) => {
       const left = keyCountMax - reservedCount;

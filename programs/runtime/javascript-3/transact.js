@@ -152,7 +152,7 @@ const requestRuntime = {
   run: (marker, signer, handle) => {
     checkNotEnded();
     const before = writes.size === 0 ? [] : [...writes];
-    const isSweeping = marker.slice(-idDigits) < '02';
+    const isSweeping = cleanup.isSweeping(marker.slice(-idDigits));
     const text = attempt(signer, handle, before, isSweeping);
     const name = keyText(marker);
     writes.set(marker, lineOf(name, text));
@@ -255,7 +255,7 @@ export function withTransact(inner, read, native) {
   );
   db = plain;
   decode = shortcuts.decode;
-  cleanup = cleanupOf(native, { reads, writes, hiddenLines });
+  cleanup = cleanupOf(native, { reads, writes, hiddenLines }, () => input.timeMs);
   updates = updatesOf({ read, timeOf: native }, cleanup, { reads, hiddenLines });
   // `RuntimeFunctions` in node/definition/runtime.ts.
   globalThis[Symbol.for('anwansi:definition')] = {

@@ -46,7 +46,7 @@ async function conflictShare(runtime: 2 | 3, kind: string, groupCount: number): 
   };
   const program = { runtime, sandbox: { ...sandbox, executor: { ...sandbox.executor, transact } } };
   const state = emptyState(new Uint8Array(32), program, 1_800_000_000_000);
-  const access = memoryAccess(state, state.owner);
+  const access = memoryAccess(state, state.owners[0]!);
   const { scope } = await access.latest({});
   for (let at = 0; at < groupCount * groupSize; at++) {
     if (at % groupSize === 0) {

@@ -37,7 +37,7 @@ const plain = (...input: CounterStep[]) => ({ key: 'run', message: { input } });
 const signed = ({ scope, timeMs }: Table, body: CounterStep[], nonce: number) =>
   signRequest(signer, scope, { key: 'signedRun', body, deadlineMs: timeMs, nonce: `${nonce}` });
 
-/** One request in 128 also removes old markers. */
+/** One request in 128 also removes old markers. These do so if the time is a multiple of 128 ms. */
 async function signedThatSweeps(table: Table, body: CounterStep[], isSweeping: boolean) {
   for (let nonce = 0; nonce < 5_000; nonce++) {
     const request = await signed(table, body, nonce);

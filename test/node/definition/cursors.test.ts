@@ -108,7 +108,7 @@ test.each([0, 1, 2, 3])(
     const values = [];
     for (let at = 0; at < count; at++) values.push(await emit());
     // A new client has only the cursor, so it needs a new event to tell the edit from a node that is behind.
-    const fresh = typedClient(items, memoryAccess(state, state.owner)).$events.counted;
+    const fresh = typedClient(items, memoryAccess(state, state.owners[0]!)).$events.counted;
     const code = count === 0 ? 'TABLE_READ_STALE' : 'TABLE_EVENTS_MISSED';
     await expect(fresh.read({ after: cursor })).rejects.toMatchObject({ code });
     const error = await read({ after: cursor }).catch((thrown) => thrown);

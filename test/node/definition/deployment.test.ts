@@ -3,11 +3,13 @@
 import * as v from 'valibot';
 import { describe, expect, test } from 'vitest';
 import { collection, defineData } from '../../../node/definition/define.ts';
+import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { chance } from '../../simulation/random.ts';
 import { deploymentScene, withPlainOperations } from '../../support/definition/deployment.ts';
 import type { Untyped } from '../../support/definition/untyped.ts';
 import { rounds } from '../../support/effort.ts';
 
+const partner = devAccount(2).publicKey;
 const define = (data: Untyped) => withPlainOperations(defineData(data));
 const Old = v.object({ euros: v.number(), town: v.string(), note: v.optional(v.string()) });
 const byTown = { group: (row: Untyped) => row.town };
@@ -35,8 +37,8 @@ const moved = reshaped('customers', [
   { from: 'accounts', into: 'customers' },
 ]);
 
-async function filled(count = 3, definition = first) {
-  const scene = await deploymentScene(definition);
+async function filled(count = 3, definition = first, otherOwners: Uint8Array[] = []) {
+  const scene = await deploymentScene(definition, otherOwners);
   const rows = Array.from({ length: count }, (_, at) => ({
     id: `a/${at}%`,
     value: { euros: at, town: `town${at % 2}` },
@@ -51,7 +53,7 @@ test('rows and indexes end as if the new definition had written them', async () 
     const random = chance(seed, 'writers');
     const name = seed % 2 === 0 ? 'customers' : 'accounts';
     const next = name === 'customers' ? moved : reshaped(name, changesOver(name));
-    const scene = await filled(130 + random.below(130));
+    const scene = await filled(130 + random.below(130), first, seed % 3 === 0 ? [partner] : []);
     const table = scene.clientOf(next);
     const model = new Map<string, Untyped>();
     const addOld = (id: string, { euros, town }: Untyped) =>
@@ -142,6 +144,14 @@ describe('a dangerous change is refused, and the table stays as it was', () => {
       'another form of ids',
       { rows: { accounts: collection(Old, {}, { idParts: ['string', 'string'] }) } },
       'its id has another form',
+    ],
+    [
+      'a move to another form of ids',
+      {
+        rows: { pairs: collection(Old, {}, { idParts: ['string', 'string'] }) },
+        migrations: [{ from: 'accounts', into: 'pairs' }],
+      },
+      'whose name and idParts suit its id',
     ],
     [
       'a migration that would apply twice',
@@ -268,7 +278,8 @@ test('an index whose function has changed is refused from the first repair until
   const list = () => table.$rows.accounts.list('byTown', { group: 'all' });
   const seen: unknown[] = [];
   const beforeSend = async () => seen.push(await list().catch((error: Untyped) => error.refusal));
-  const { steps } = await scene.deploy(changed, { beforeSend });
+  const { steps, warnings } = await scene.deploy(changed, { beforeSend });
+  expect(warnings).toEqual([expect.stringContaining('the index accounts.byTown changes')]);
   expect(steps).toEqual(['rebuild the index accounts.byTown; its lists are refused meanwhile']);
   expect(new Set(seen.slice(1))).toEqual(new Set(['index-incomplete']));
   expect((await list()).rows).toHaveLength(300);
@@ -390,6 +401,17 @@ describe('a unique index with another function', () => {
     await expect((await withUsers()).deploy(uniqueBy('next'))).rejects.toThrow('a new name');
   });
 
+  test('needs another name even if no row shows the change yet', async () => {
+    const scene = await deploymentScene(uniqueBy('old'));
+    const by = (group: (row: Untyped) => string) =>
+      define({ rows: { users: collection(v.looseObject({}), { one: { group, unique: true } }) } });
+    await scene.install(by((row) => row.email));
+    await scene.table.write(['users', 'set', 'x', { email: 'k@x' }]);
+    expect((await scene.plan(by((row2) => row2.email))).dangers).toEqual([]);
+    await expect(scene.deploy(by((row) => row.email.toLowerCase()))).rejects.toThrow('a new name');
+    await expect(scene.deploy(by((row) => row.email2 ?? row.email))).rejects.toThrow('a new name');
+  });
+
   test('loses a wrong entry even if the row that should have it is deleted', async () => {
     const scene = await withUsers();
     const next = uniqueBy('next');
@@ -424,6 +446,106 @@ test('a writer can expose an index that an owner has declared complete too early
   expect((await scene.plan(indexed)).steps).toEqual([expect.stringContaining('accounts.all')]);
   await scene.stranger.send({ key: '$migrate', message: ['accounts:a%2F1%25'] }, {});
   await expect(table.$rows.accounts.list('all')).rejects.toThrow('index-incomplete');
+});
+
+const finish = { key: '$migrate', message: 'finish' };
+
+test('an owner gains nothing by finishing a deployment again', async () => {
+  const scene = await filled();
+  await scene.deploy(moved);
+  const before = scene.rows();
+  expect((await scene.access.send(finish, {})).cause).toBeNull();
+  expect(scene.rows()).toEqual(before);
+});
+
+describe('while other writers interfere', () => {
+  const User = v.object({ email: v.string(), cents: v.number() });
+  const byEmail = { group: (row: Untyped) => row.email, unique: true };
+  const ama = { email: 'a@x', cents: 1_000 };
+  const eve = { email: 'e@x', cents: 0 };
+  const withUsers = (names: string[], indexes = {}, sources: string[] = []) =>
+    define({
+      rows: Object.fromEntries(names.map((name) => [name, collection(User, indexes)])),
+      migrations: sources.map((from) => ({ from, into: names[0] })),
+    });
+  const endMoves = { each: { endMoves: true } };
+
+  test('one of several owners cannot switch off a unique index, but can build it', async () => {
+    const scene = await deploymentScene(withUsers(['users']), [partner]);
+    await scene.table.write(['users', 'insert', 'ama', ama]);
+    const next = withUsers(['users'], { byEmail });
+    const table = await scene.install(next);
+    const insert = (row: object) => table.write.attempt(['users', 'insert', 'eve', row]);
+    expect((await scene.access.send(finish, {})).refusal).toMatch(/^not-allowed/);
+    expect((await insert(ama)).refusal).toBe('index-incomplete');
+    await scene.deploy(next, { writer: partner });
+    expect((await insert(ama)).refusal).toBe('row-exists');
+    expect((await insert(eve)).ok).toBe(true);
+  });
+
+  test('any writer can end a move, but only after its last row', async () => {
+    const scene = await filled();
+    const table = await scene.install(moved);
+    const [last, ...others] = Object.keys(scene.rows()).filter((key) => /^accounts:/.test(key));
+    await scene.stranger.send({ key: '$migrate', message: others }, {});
+    await expect(scene.stranger.apply(null, endMoves)).rejects.toThrow();
+    const bytes = Buffer.from('["_indexes:accounts",{"endMoves":true}]\n');
+    const line = { bytes, count: 1, lineOf: () => 1 };
+    expect((await scene.stranger.apply(line as Untyped, {})).refused).toBe(1);
+    await expect(table.$rows.customers.all().next()).rejects.toThrow('has not finished');
+    await scene.deploy(moved, { writer: devAccount(1).publicKey });
+    expect(scene.rows()).not.toHaveProperty([last!]);
+    expect((await table.$rows.customers.list('byCents')).rows).toHaveLength(3);
+  });
+
+  test('the end of a move does not complete an index that lacks a repeated value', async () => {
+    const scene = await deploymentScene(withUsers(['guests']));
+    for (const id of ['a', 'b']) await scene.table.write(['guests', 'insert', id, ama]);
+    const table = await scene.install(withUsers(['users'], { byEmail }, ['guests']));
+    for (const id of ['a', 'b']) await table.patch(['users', id, { cents: 1 }]);
+    await table.write(['users', 'delete', 'a']);
+    await scene.stranger.apply(null, endMoves);
+    await expect(table.write(['users', 'insert', 'c', ama])).rejects.toThrow('index-incomplete');
+  });
+
+  test.each([
+    ['savers', 'guests'],
+    ['guests', 'savers'],
+    ['guests', 'users'],
+  ])('a row of %s is not hidden by a late row of %s with its id', async (early, late) => {
+    const scene = await deploymentScene(withUsers(['users', 'savers', 'guests']));
+    await scene.table.write([early, 'insert', 'ama', ama]);
+    const merged = withUsers(['users'], {}, ['savers', 'guests']);
+    const beforeInstall = () => scene.table.write([late, 'insert', 'ama', eve]);
+    await expect(scene.deploy(merged, { beforeInstall })).rejects.toThrow('have the same id');
+    const table = scene.clientOf(merged);
+    for (const name of [early, late])
+      await scene.stranger.send({ key: '$migrate', message: [`${name}:ama`] }, {});
+    for (const call of [
+      () => table.$rows.users.get('ama'),
+      () => table.read(['users', 'get', 'ama']),
+      () => table.write(['users', 'set', 'ama', eve]),
+      () => table.write(['users', 'delete', 'ama']),
+    ])
+      await expect(call()).rejects.toThrow('have the same id');
+    expect(scene.rows()).toMatchObject({ [`${early}:ama`]: ama, [`${late}:ama`]: eve });
+  });
+
+  test.each([0, 1])('a late row that cannot move stops nothing (%i co-owners)', async (count) => {
+    const scene = await deploymentScene(
+      withUsers(['users'], { byEmail }),
+      [partner].slice(0, count),
+    );
+    await scene.table.write(['users', 'insert', 'ama', ama]);
+    const next = withUsers(['customers'], { byEmail }, ['users']);
+    const id = 'e'.repeat(194);
+    const beforeInstall = () => scene.table.write(['users', 'insert', id, eve]);
+    await expect(scene.deploy(next, { beforeInstall })).rejects.toThrow('could reach 1 row');
+    await scene.clientOf(next).write(['customers', 'insert', 'kofi', { ...eve, email: 'k@x' }]);
+    expect(scene.rows()).toMatchObject({ 'customers:ama': ama, [`users:${id}`]: eve });
+    const { steps, warnings } = await scene.deploy(next);
+    expect([steps, warnings]).toEqual([[], [expect.stringContaining('could reach 1 row')]]);
+  });
 });
 
 test.each([

@@ -6,6 +6,8 @@ import { describe, expect, test } from 'vitest';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { transactionFuel } from '../../../node/base/defaults.ts';
 import { signWithLifetime } from '../../../node/client/requests/requests.ts';
+import { fuelForTransactions } from '../../../node/client/tables/writer/large-size.ts';
+import { eventKey } from '../../../node/definition/keys.ts';
 import { hasClang } from '../../../programs/build.ts';
 import { buildNative, nativePath } from '../../../programs/runtime/javascript-3/native/build.ts';
 import { transactLimits } from '../../../protocol/table/transact/message.ts';
@@ -97,6 +99,45 @@ test('a call that emits many events removes twice as many, for under 21,000 fuel
   expect(table.rowCount()).toBe(341);
   expect(Number(removing!.fuel - plain!.fuel) / 340).toBeLessThan(21_000);
 });
+
+test.each([1, 341])(
+  'large events cost a later call with %i events a limited amount',
+  async (times) => {
+    const orderFuelAfter = async (value: string): Promise<number> => {
+      const last = 1_000;
+      const rows = new Map<string, unknown>([['_events:noted', { first: 1, last }]]);
+      for (let at = 1; at <= last; at++) rows.set(eventKey('noted', at), { timeMs: 1, value });
+      const table = await memoryTable(program, rows, '/', { rules: 7 });
+      await table.run([{ key: 'note', message: { input: { event: 1, times } } }]);
+      expect(table.rowCount()).toBe(rows.size - times);
+      return table.fuel;
+    };
+    const usual = await orderFuelAfter('');
+    const worst = await orderFuelAfter('x'.repeat(16_384 - '{"timeMs":1,"value":""}'.length));
+    expect(worst).toBeGreaterThan(usual);
+    expect(worst - usual).toBeLessThanOrEqual(times * 2 ** 19);
+    expect(worst).toBeLessThan(fuelForTransactions(1, transactionFuel));
+  },
+);
+
+test.each(Object.entries(kinds))(
+  'no caller can keep its calls from removing %s',
+  async (_, lineOf) => {
+    const table = await memoryTable(program);
+    await runAll(table, 4, (at) => lineOf(table, `a${at}`, { reply: 1, times: 0 }));
+    table.timeMs += 3 * dayMs;
+    const { root, timeMs } = table;
+    const before = table.rowCount();
+    const line = await lineOf(table, 'b', { reply: 1, times: 0 });
+    let sweeps = 0;
+    for (let laterMs = 0; laterMs < 128; laterMs++) {
+      Object.assign(table, { root, timeMs: timeMs + laterMs });
+      await table.run([line]);
+      if (table.rowCount() <= before) sweeps++;
+    }
+    expect(sweeps).toBe(1);
+  },
+);
 
 test('a signed request that fails at its reply removes no events', async () => {
   const table = await memoryTable(program);

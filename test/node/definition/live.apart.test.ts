@@ -22,7 +22,7 @@ type NodeBehavior = 'honest' | 'silent' | 'down' | 'frozen' | 'withholding' | 'n
 
 async function scene() {
   const state = emptyState(new Uint8Array(32), await sourceProgram(definition), 0);
-  const access = memoryAccess(state, state.owner);
+  const access = memoryAccess(state, state.owners[0]!);
   const node = {
     is: 'honest' as NodeBehavior,
     clockMs: 0,

@@ -152,6 +152,27 @@ test('rows and messages are parsed as by JSON.parse', async () => {
   expect((await table.send({ key: 'source', message: {} }))[1]).toContain('Object.is');
 });
 
+test('a call that has run under runtime 2 is a repeat under runtime 3, whatever its input', async () => {
+  const table = await plainTable(await buildDefinition('costs.ts', 2));
+  // JavaScript puts the names up to 2^32 - 2 first, in the order of their numbers.
+  const names = ['9', '10', '2147483648', '4294967294', '4294967295', '14155550100', '', 'é'];
+  const name = fc.constantFrom(...names, '\uff5e', '\u{1f600}', '__proto__', 'toJSON');
+  const value = fc.constantFrom(null, 1, 1e-7, 0.1 + 0.2, 2 ** 53 - 1, '\0"\u2028\u007f', []);
+  const fields = fc.array(fc.tuple(name, value), { maxLength: 4 }).map(Object.fromEntries);
+  const inputs = [
+    { 4155550100: 5, 14155550100: 7 },
+    ...fc.sample(fields, { seed: 1, numRuns: 80 }),
+  ];
+  const lines = inputs.map((fields, at) => ({
+    key: 'note',
+    message: { input: { fields, reply: 1, times: 0 }, id: `${at}`, createdMs: table.timeMs },
+  }));
+  await table.run(lines);
+  await table.install(await buildDefinition('costs.ts'));
+  for (const { outcome } of await table.run(lines))
+    expect(outcome).toEqual(['done', { reply: 1, repeated: true }]);
+});
+
 test('TPC-C has the replies of runtime 2, for less than half of its fuel', async () => {
   const scale = { warehouses: 1, items: 100, customers: 6 };
   const folder = join(import.meta.dirname, '../../../bench/tables/tpcc/source');

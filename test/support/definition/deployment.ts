@@ -17,9 +17,11 @@ type Interference = {
   /** Runs before each transaction of the deployment. It interrupts the deployment if it throws. */
   readonly beforeSend?: (message: unknown) => Promise<unknown>;
   readonly rowsPerShare?: number;
+  /** Who deploys. Default: the first owner. */
+  readonly writer?: Uint8Array;
 };
 
-export async function deploymentScene(first: TableDefinition) {
+export async function deploymentScene(first: TableDefinition, otherOwners: Uint8Array[] = []) {
   const owner = devAccount(0).publicKey;
   const stranger = devAccount(1).publicKey;
   const programs = new Map<TableDefinition, MemoryProgram>();
@@ -31,15 +33,17 @@ export async function deploymentScene(first: TableDefinition) {
     const program = await programOf(definition);
     return prepareDeployment(access, { ...program, programId: program }, options);
   };
-  const state = emptyState(owner, await programOf(first), Date.UTC(2027, 0, 1));
+  const empty = emptyState(owner, await programOf(first), Date.UTC(2027, 0, 1));
+  const state = { ...empty, owners: [owner, ...otherOwners] };
   const access = memoryAccess(state, owner);
   const clientOf = (own: TableDefinition): Untyped => typedClient(own, access);
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
     const { rowsPerShare = 1_000_000 } = own;
     const { run, ...plan } = await prepare(definition, { rowsPerShare });
+    const sender = memoryAccess(state, own.writer ?? owner);
     let queue: Promise<unknown> = Promise.resolve();
     await run({
-      latest: access.latest,
+      access: sender,
       install: async () => {
         await own.beforeInstall?.();
         state.program = await programOf(definition);
@@ -48,7 +52,7 @@ export async function deploymentScene(first: TableDefinition) {
       send: (line) => {
         const sent = queue.then(async () => {
           await own.beforeSend?.(line.message);
-          return access.send(line, {});
+          return sender.send(line, {});
         });
         queue = sent;
         return sent;

@@ -30,11 +30,12 @@ export async function memoryTable(
   { rules = null, sandbox: given }: HostOptions = {},
 ) {
   const executor = threadExecutor();
-  const sandbox = given ?? {
+  const sandboxOf = async (bytes: Uint8Array): Promise<TableSandbox> => ({
     executor,
-    programPath: await executor.files.write(program),
+    programPath: await executor.files.write(bytes),
     signal: never,
-  };
+  });
+  let sandbox = given ?? (await sandboxOf(program));
   const tries = new LocalTries();
   const first = viewOf(rows, separator);
   tries.add(first);
@@ -44,9 +45,13 @@ export async function memoryTable(
     scope: { table: hex(address), createdMs: 1_700_000_000_000 },
     timeMs: 1_800_000_000_000,
     root: first.root,
-    /** That of the last order. */
+    /** Those of the last order. */
+    fuel: 0,
     profile: null as GroupProfile | null,
     rowCount: (): number => tries.get(table.root)?.top?.rows ?? 0,
+    install: async (next: Uint8Array): Promise<void> => {
+      sandbox = await sandboxOf(next);
+    },
     /** Returns the outcome, fuel and log of each transaction. */
     run: async (lines: readonly Line[], entry: 'transact' | 'step' = 'transact') => {
       const order: TableOrder = {
@@ -85,10 +90,11 @@ export async function memoryTable(
         sandbox,
         onTransactions: (outcome) => void notes.push(...outcome.notes),
       });
-      const { failure } = result.results[0]!;
+      const { failure, fuel } = result.results[0]!;
       if (failure !== null)
         throw new Error(`the order failed with ${failure.code}: ${failure.detail}`);
       table.root = result.root;
+      table.fuel = Number(fuel);
       table.profile = result.profile;
       const outcomes = groupLogCodec.decode(blobs.get(result.log.cid)!).outcomes?.[0];
       return linesOfBytes(outcomes ?? new Uint8Array(0)).map((line, at) => ({
