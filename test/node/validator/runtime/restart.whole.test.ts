@@ -56,6 +56,7 @@ reachEveryLine('storage', {
   B45: 'test/integration/tables/table-trie-restore.long.test.ts',
   B46: 'test/node/validator/tables/stored-transactions.whole.test.ts',
   B47: 'test/node/validator/storage/implied-certificates.test.ts',
+  B48: 'test/node/validator/storage/table-jobs.test.ts',
   B29: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
 });
 
