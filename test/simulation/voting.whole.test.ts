@@ -16,10 +16,15 @@ import { assembleAbstention, assembleClaim } from '../../protocol/lane/certified
 import { answerFor, laneVote } from '../../protocol/lane/certified/certificate.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
 import { quickParameters } from '../../protocol/ledger/genesis.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { ledgerValueBytesMax } from '../../protocol/params.ts';
 import { usesCollectors } from '../../protocol/replica/presence.ts';
 import type { Voting } from '../../protocol/replica/voting/state.ts';
-import { followAll, stragglerCountMax } from '../../protocol/replica/voting/voting.ts';
+import {
+  followAll,
+  startVotings,
+  stragglerCountMax,
+} from '../../protocol/replica/voting/voting.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { signedStatement } from './adversaries.ts';
 import { sizes } from './checker.ts';
@@ -109,6 +114,24 @@ test.each([
 );
 
 describe('starting', () => {
+  test.each([
+    [1, 2],
+    [2, 0],
+  ])('for a valid block that is %i views ahead, %i seats start', (ahead, count) => {
+    const writes = start();
+    writes.lone(1);
+    const drawing = writes
+      .effects('finalize')
+      .flatMap(({ chains = [] }) => chains)
+      .find(({ map }) => new StateCursor(map).ordered().length > 0)!;
+    const executions = writes.world.nodes.flatMap(({ state }) => {
+      const header = { ...drawing.header, view: state!.engine.view + ahead };
+      startVotings(state!, { ...drawing, header, hash: hash('dev', 'future') }, []);
+      return state!.effects.splice(0).filter(({ kind }) => kind === 'execute');
+    });
+    expect(executions).toHaveLength(count);
+  });
+
   test('a seat that was passed over twice is replaced at once, until it votes again', () => {
     const writes = start();
     writes.workMs = ({ seat }) => (seat === 3 ? stalledMs : workMs);

@@ -68,6 +68,7 @@ function votingOf(state: ReplicaState, chain: ChainState, found: FoundLane): Vot
     draw,
     seats,
     height: chain.header.height,
+    view: chain.header.view,
     earlyBlock,
     votes: new Map(),
     refused: new Set<number>(),

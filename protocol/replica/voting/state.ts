@@ -20,6 +20,8 @@ export type Voting = {
   readonly seats: readonly Seat[];
   /** The height of the block in which we found it. The final block of that height shows whether its fork won. */
   readonly height: number;
+  /** The view of that block. */
+  readonly view: number;
   /** The hash of the block that ordered and drew the task, whose state does not have the lane yet. */
   readonly earlyBlock: Uint8Array | null;
   readonly votes: Map<number, Pick<LaneVote, 'answer'> & { readonly signature: Uint8Array }>;

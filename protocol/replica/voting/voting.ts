@@ -30,7 +30,7 @@ import { newVotings } from './draws.ts';
 import { dropEarlyBelow, keepEarly, takeEarly } from './early.ts';
 import { canClose } from './offer.ts';
 import { castVote, passOn, relayMs, sendVoteOrCertificate } from './send.ts';
-import { canExtend, considerStart, noteStrikes } from './start.ts';
+import { canExtend, considerStart, noteStrikes, waitMsMin } from './start.ts';
 import type { Voting } from './state.ts';
 
 /** A message is kept for a block that is at most this far above the final one. */
@@ -199,6 +199,11 @@ export function noteLaneOutcome(state: ReplicaState, key: string, outcome: LaneO
 function follow(state: ReplicaState, voting: Voting, hasNewVote = false): void {
   const { own } = voting;
   if (own === null) return;
+  // A faulty seat can sign valid blocks for all its future views. They never become final, so nobody would pay.
+  if (voting.view > state.engine.view + 1) {
+    wakeBy(state, state.now + waitMsMin);
+    return;
+  }
   if (voting.certificate !== null) passOn(state, voting, own, voting.certificate);
   else {
     considerStart(state, voting, own);
