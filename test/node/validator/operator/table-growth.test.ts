@@ -90,7 +90,8 @@ test('the rate survives a restart, follows the last week, and starts over after 
 
 function spaceOf(usedBytes: number, tableBytes: number | undefined, bytesPerDay: number | null) {
   const final = { map: stateWith(usedBytes) };
-  const node = { rules: { genesis: { tableBytes } }, state: () => ({ final }) };
+  const rules = { genesis: { tableBytes }, features: featuresOf(7) };
+  const node = { rules, state: () => ({ final }) };
   return tableSpaceOf(node as AnwansiNode, bytesPerDay);
 }
 

@@ -24,6 +24,7 @@ import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import {
   acts,
   changingGenesis,
+  join,
   keyOf,
   nextEpoch,
   order,
@@ -146,6 +147,20 @@ test('the vote of an expelled seat no longer counts', () => {
   expect(order(world, ...quorum.map((who) => acts(world, who, expel)))).toEqual([]);
   expect([vote([3, 1], issue(5n)), balance()]).toEqual([['SEAT_UNKNOWN'], 0n]);
   expect([vote([0], issue(5n)), balance()]).toEqual([[], 5n]);
+});
+
+test('a vote follows the members: a newcomer raises the quorum, and a seat that has left does not count', () => {
+  const { world, vote, issue, balance } = scene(funded());
+  const changeMembers = (who: number, action: Action) => {
+    expect(order(world, acts(world, who, action))).toEqual([]);
+    for (const _ of [0, 1, 2]) nextEpoch(world, 500);
+  };
+  vote([0, 3], issue(5n));
+  changeMembers(10, join(world, 10));
+  expect([vote([1], issue(5n)), balance()]).toEqual([[], 0n]);
+  changeMembers(3, { kind: 'leave', key: keyOf(world, 3) });
+  expect([vote([3, 1], issue(5n)), balance()]).toEqual([['SEAT_UNKNOWN'], 0n]);
+  expect([vote([10], issue(5n)), balance()]).toEqual([[], 5n]);
 });
 
 test('an owner must pause after eight votes, and its last vote still counts', () => {
