@@ -128,7 +128,7 @@ export async function pruneGroupJobs(
   let count = 0;
   for await (const id of groupJobsBefore(store, timeMs - groupJobKeptMs)) {
     if (++count > prunedGroupCountMax) return;
-    // A job can outlast an outage of any length.
+    // After a long outage, a job can be this old and still be running.
     if (new StateCursor(map).job(id) !== null) continue;
     mark('B48');
     const rows = await jobRows(store, id);

@@ -1,5 +1,6 @@
 // Goal: the forecast of table space follows steady growth, ignores one import, and survives a restart.
 // Method: give the estimate hourly sizes of known shapes, and give the watcher blocks in chain time.
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
@@ -17,6 +18,7 @@ import type { ChainState } from '../../../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { emptyMap, type StateMap } from '../../../../protocol/merkle/map.ts';
+import { featuresOf } from '../../../../protocol/versions.ts';
 
 const hourMs = 3_600_000;
 const directory = temporaryFolder('table-growth');
