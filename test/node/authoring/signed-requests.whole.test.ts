@@ -349,10 +349,13 @@ test('accepts deadlines from now to the cap', async () => {
   expect(await sendWith(requestLifetimeMsMax + 1)).toEqual(refused('24 hours'));
 });
 
-const isRemover = (...given: Parameters<typeof markerKeyOf>): boolean =>
-  /-0[01]\w{62}$/.test(markerKeyOf(...given));
+/** Whether a request removes markers if it runs now. That depends on the first seven bits of its id. */
+function isRemover({ scope, timeMs }: Awaited<ReturnType<typeof open>>, request: SignedRequest) {
+  const firstByte = Number.parseInt(markerKeyOf(scope, request).slice(-64, -62), 16);
+  return ((firstByte >> 1) + timeMs) % 128 === 0;
+}
 
-test('a request whose id begins with 00 or 01 removes 256 markers, an hour after their deadline', async () => {
+test('one request in 128 removes 256 markers, an hour after their deadline', async () => {
   const table = await open();
   const old = await Promise.all(
     Array.from({ length: 257 }, (_, n) => table.sign(n, { deadlineMs: table.timeMs })),
@@ -370,7 +373,7 @@ test('a request whose id begins with 00 or 01 removes 256 markers, an hour after
   let serial = 0;
   const oldLeftAfter = async (removes: boolean): Promise<number> => {
     const request = await table.sign('pay', { nonce: `${serial++}` });
-    if (isRemover(table.scope, request) !== removes) return oldLeftAfter(removes);
+    if (isRemover(table, request) !== removes) return oldLeftAfter(removes);
     await table.send(request);
     return table.rowCount() - others - ++sentCount;
   };
@@ -403,11 +406,7 @@ test('runs each request at most once, in any order and at any time', async () =>
       const deadlineMs = table.timeMs + [0, 1, markerKeptMs, 3 * markerKeptMs][below(4)]!;
       let newest = await table.sign('same', { deadlineMs, nonce: `${turn}` });
       // Few requests remove markers, so every tenth is chosen to be one.
-      for (
-        let tried = 0;
-        turn % 10 === 9 && tried < 2_000 && !isRemover(table.scope, newest);
-        tried++
-      )
+      for (let tried = 0; turn % 10 === 9 && tried < 2_000 && !isRemover(table, newest); tried++)
         newest = await table.sign('same', { deadlineMs, nonce: `${turn}-${tried}` });
       requests.push(newest);
       const picked = [0, 1, 2].map(() => requests.at(-1 - below(Math.min(requests.length, 12)))!);
