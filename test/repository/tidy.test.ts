@@ -209,9 +209,7 @@ const rules = {
     )
       ? ['exports by default']
       : [],
-  'a file has at most 700 lines': (path, text) => {
-    // One alphabetical list with a line for each code has no joint.
-    if (path === 'node/base/code-table.ts') return [];
+  'a file has at most 700 lines': (_path, text) => {
     const count = text.trimEnd().split('\n').length;
     return count > lineCountMax ? [`has ${count} lines: find its joint`] : [];
   },
