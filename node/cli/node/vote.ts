@@ -177,11 +177,13 @@ async function vote(session: SeatState, values: MotionValues): Promise<void> {
 
   const { next, last, needed, proposals } = (await readLimits(client, context)).motions;
   const passed = next === number + 1 && isDeepStrictEqual(last, details);
-  if (next !== number && !passed)
+  // A refused vote does not count, even if its number has opened since.
+  const isCounted = outcome !== null && next === number;
+  if (!isCounted && !passed)
     throw catalogued(
       'MOTION_NUMBER',
-      number > next
-        ? `motion ${number} is not open yet: the next motion has the number ${next}`
+      number >= next
+        ? `motion ${number} was not open yet when the vote arrived; the next motion has the number ${next}`
         : `motion ${number} has already passed, possibly with another change`,
     );
   const seats = passed

@@ -61,7 +61,7 @@ test('with rules 7, three of four owners issue tokens, once', async () => {
   await vote('--number 1 --table-bytes 1GB', /MOTION_BOUNDS .* 64 GiB, and can only be raised/);
   await vote('--number 1 --least-fee 0', /MOTION_BOUNDS .* from 1 to 256/);
   await vote(`--number 1 --issue ${2n ** 64n - 1n} --to ${key}`, /MOTION_BOUNDS .* at most/);
-  await vote(`--number 2 ${issue}`, /MOTION_NUMBER motion 2 is not open yet/);
+  await vote(`--number 2 ${issue}`, /MOTION_NUMBER motion 2 was not open yet/);
   await vote(`--number 1 ${issue}`, /1 of the 3 votes/);
   await vote(`--number 1 ${issue} --json`, /"passed": ?false,\s*"seats": ?2/, 1);
   await prints('vote', /2 for `anwansi node vote --number 1 --issue 1000/);
