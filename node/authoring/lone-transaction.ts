@@ -1,12 +1,13 @@
 /** Runs one message as a group of one order, on a table in memory and a network without prices. */
 
+import { toldTerms } from '../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import { runGroup } from '../../protocol/table/group.ts';
 import { emptyTableList } from '../../protocol/table/legacy/page.ts';
 import { largeOrderLimits } from '../../protocol/table/limits.ts';
 import { bytesOfLines } from '../../protocol/table/row.ts';
 import { type MessageOutcome, parseOutcome } from '../../protocol/table/transact/outcomes.ts';
-import { callRulesOf, defaultRules } from '../../protocol/versions.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import type { MessageNote } from '../base/interfaces.ts';
 import { driveTable, type MemoryTableHost, unpricedGroup } from '../program/local-table.ts';
 import { type TestBatch, zeroAddress } from './table-test-file.ts';
@@ -31,7 +32,7 @@ export async function runLoneTransaction(
   const program = emptyTableList.cid;
   const log = unpricedGroup(
     { table: zeroAddress, root, version: 0, timeMs, writer, program, fuel },
-    { owners, createdMs, rules: callRulesOf(defaultRules), room: largeOrderLimits.rowBytes * 2 },
+    { owners, createdMs, ...toldTerms(defaultRules, false), room: largeOrderLimits.rowBytes * 2 },
     [{ lines: bytesOfLines([text]), fuelMax: largeOrderLimits.fuel }],
   );
   let ran: LoneEnd['ran'];

@@ -207,8 +207,9 @@ function runBuiltIn(
   if (key === '$describe') return outlineOf(definition);
   if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
   if (key === '$migrate' && message === 'finish') {
-    if (owners.length !== 1 || owners[0] !== from.writer)
-      call.refuse('not-allowed', 'only the sole owner of a table can finish');
+    const isSoleOwner = owners.length === 1 && owners[0] === from.writer;
+    if (!isSoleOwner || call.runtime.isSealed())
+      call.refuse('not-allowed', 'only the sole owner of a table that is not sealed can finish');
     return finishRepairs(call, definition.data);
   }
   if (!Array.isArray(message) || !message.every((one) => typeof one === 'string'))

@@ -3,7 +3,7 @@
  *
  * It takes any keys, and changes no row as operations see it, so every writer may send it, and any number of
  * times. An index that it finds wrong becomes incomplete. A transaction cannot know that it has been given all keys,
- * so a table's only owner, who could also edit the index state, may say when the repairs are finished. Everyone
+ * so only an owner who could also edit the index state alone may say when the repairs are finished. Everyone
  * else needs the batches of `bulk.ts`, which reach every row.
  */
 import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';

@@ -20,6 +20,8 @@ export type CounterRules = {
 
 export type RuntimeFunctions = ValueFunctions & {
   readonly compare: KeyOrder;
+  /** Always false under rules 6, which do not tell. */
+  readonly isSealed: () => boolean;
   /** The JSON of a row, or `null`. */
   readonly rowText: (key: string) => string;
   /** These two decline with undefined, for a row that does not match and for an id that needs an escape. */

@@ -1,7 +1,11 @@
 /** Runs table operations on this computer, with blobs in memory and the program in a sandbox. */
 import { hex } from '../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid, listBlob } from '../../protocol/merkle/blob.ts';
-import type { GroupLog, TransactionTerms } from '../../protocol/table/encoding/orders.ts';
+import type {
+  GroupLog,
+  ToldTerms,
+  TransactionTerms,
+} from '../../protocol/table/encoding/orders.ts';
 import type {
   TableReply,
   TableRequest,
@@ -165,7 +169,7 @@ async function reply(request: TableRequest, host: MemoryTableHost): Promise<Tabl
 type GroupOrder = GroupLog['orders'][number];
 export type UnpricedStart = Pick<GroupLog['terms'], 'table' | 'version' | 'root' | 'timeMs'> &
   Pick<GroupOrder, 'writer' | 'program' | 'fuel'>;
-type UnpricedTable = Pick<TransactionTerms, 'owners' | 'createdMs' | 'rules' | 'room'>;
+type UnpricedTable = Pick<TransactionTerms, 'owners' | 'createdMs' | 'room'> & ToldTerms;
 
 /** A group of large orders of transactions from one writer, on a network without prices. */
 export function unpricedGroup(

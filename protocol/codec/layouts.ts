@@ -7,7 +7,7 @@ import { assert } from '../assert.ts';
 import { CodecError } from './error.ts';
 import type { Shape, ShapeOf, StructLayout } from './schema.ts';
 
-type Tags = Readonly<Record<string, string | number | null>>;
+type Tags = Readonly<Record<string, string | number | boolean | null>>;
 type Variant<T> = Shape<T> & { readonly tags: Tags; readonly layouts: readonly StructLayout[] };
 
 /** A struct whose values also have these tags. */

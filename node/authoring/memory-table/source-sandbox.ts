@@ -75,6 +75,7 @@ async function loadRuntime() {
     matches: (value, pattern) => current().matches(value, pattern),
     copy: (value, pattern) => current().copy(value, pattern),
     compare: (a, b) => current().compare(a, b),
+    isSealed: () => current().isSealed(),
     isSweeping: (hash) => current().isSweeping(hash),
     spareKeys: (wanted) => current().spareKeys(wanted),
     count: (key) => current().count(key),

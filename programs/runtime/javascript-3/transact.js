@@ -264,6 +264,7 @@ export function withTransact(inner, read, native) {
     ...rows,
     ...shortcuts,
     compare: native,
+    isSealed: () => input.sealed === true,
     storedText,
   };
   // For `modules/signatures.js`. A step and a build have no input.

@@ -13,6 +13,7 @@ import {
   noSuccessCode,
   orderLength,
   type TableOrder,
+  toldTerms,
 } from '../../table/encoding/orders.ts';
 import { hasProfiles } from '../../table/group.ts';
 import { groupRules } from '../../table/terms.ts';
@@ -77,12 +78,9 @@ function termsOf(
   const { format, patch, createdMs } = head;
   const { features, version: rules } = ledger.rules;
   if (features.rulesInCalls) mark('CT16');
-  const known = {
-    owners: controlOf(head).owners,
-    createdMs,
-    rules: features.rulesInCalls ? rules : null,
-  };
-  return { ...terms, allows, format, patch, ...known };
+  const { owners, threshold } = controlOf(head);
+  const told = toldTerms(rules, threshold === null);
+  return { ...terms, allows, format, patch, owners, createdMs, ...told };
 }
 
 /**

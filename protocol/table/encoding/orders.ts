@@ -6,6 +6,7 @@ import { addressShape, tokensShape } from '../../codec/common.ts';
 import { layouts, variant } from '../../codec/layouts.ts';
 import {
   bigUint,
+  bool,
   bytesUpTo,
   extended,
   fixedBytes,
@@ -18,6 +19,7 @@ import {
   uint,
 } from '../../codec/schema.ts';
 import { digestBytes, ledgerValueBytesMax, timeMsMax } from '../../params.ts';
+import { featuresOf } from '../../versions.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { rowValueBytesMax } from '../row.ts';
 import type { TableFormat } from './format.ts';
@@ -128,18 +130,28 @@ const transactionTermsFields = {
   owners: list(addressShape, ownerCountMax, 1),
   createdMs: uint(timeMsMax),
 };
+/** Rules 6 tell a transaction neither of these. */
+const untoldTerms = { rules: null, isSealed: false } as const;
 /**
- * `allows` names the most capable kind of order that the group can run. `rules` is the version that
- * transactions are told, from rules 7.
+ * `allows` names the most capable kind of order that the group can run. From rules 7, transactions are told
+ * the version `rules`, and whether their table `isSealed`.
  */
 export const groupTermsShape = layouts(
   variant(struct(groupTermsFields), { allows: 'small', format: 1, patch: null }),
   variant(struct(largeGroupTermsFields), { allows: 'large' }),
-  variant(struct(transactionTermsFields), { allows: 'transactions', rules: null }),
-  variant(struct({ ...transactionTermsFields, rules: uint(255, 7) }), { allows: 'transactions' }),
+  variant(struct(transactionTermsFields), { allows: 'transactions', ...untoldTerms }),
+  variant(struct({ ...transactionTermsFields, rules: uint(255, 7), isSealed: bool }), {
+    allows: 'transactions',
+  }),
 );
 export type GroupTerms = ShapeOf<typeof groupTermsShape>;
 export type TransactionTerms = Extract<GroupTerms, { allows: 'transactions' }>;
+export type ToldTerms = typeof untoldTerms | { readonly rules: number; readonly isSealed: boolean };
+
+/** What the rules of a version tell a transaction, beside what rules 6 do. */
+export function toldTerms(version: number, isSealed: boolean): ToldTerms {
+  return featuresOf(version).rulesInCalls ? { rules: version, isSealed } : untoldTerms;
+}
 
 const groupLogShape = extended(
   { terms: groupTermsShape, orders: list(orderShape, groupOrderCountMax, 1) },

@@ -94,7 +94,7 @@ export class GroupTransactions {
   *#callsOf(order: TableOrder): TableWork<OrderCalls> {
     const known = this.#calls.get(order);
     if (known !== undefined) return known;
-    const { table, owners, createdMs, timeMs, rules, rate } = this.#terms;
+    const { table, owners, createdMs, timeMs, rules, isSealed, rate } = this.#terms;
     const lines = yield* numberedLines(order.lines);
     assert(lines.length <= largeOrderLimits.messages, 'no more lines fit into an order');
     const context = {
@@ -105,6 +105,7 @@ export class GroupTransactions {
       timeMs,
       separator: this.#rows.overlay.view.separator,
       ...(rules !== null && { rules }),
+      ...(isSealed ? { sealed: true } : {}),
     };
     const calls = {
       context: JSON.stringify(context).slice(1, -1),

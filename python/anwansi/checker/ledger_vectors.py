@@ -89,7 +89,7 @@ def log_of(terms: Fields, group: list[Fields], outcomes: list[list[str]]) -> byt
     log: list[Any] = [
         [*wire(terms, 'table root version timeMs rate price room format patch'),
          [raw(owner) for owner in terms['owners']], terms['createdMs'],
-         *([terms['rules']] if 'rules' in terms else [])],
+         *([terms['rules'], terms['isSealed']] if 'rules' in terms else [])],
         [[*wire(order, 'writer tag lines fuel rounds program expected budget fuelMax'), 0]
          for order in group]]
     if outcomes:

@@ -470,7 +470,7 @@ group_terms = extended(
     dict(table=key, root=cid, version=count, timeMs=time, rate=tokens, price=tokens,
          room=uint(2**52)),
     dict(format=uint(2, 1), **patch_name), dict(owners=many(key, 16, 1), createdMs=time),
-    dict(rules=uint(255, 7)))
+    dict(rules=uint(255, 7), isSealed=flag))
 group_log = extended(dict(terms=group_terms, orders=many(waiting_order, 256, 1)),
                      dict(outcomes=many(data(2**22, 0), 256, 1)))
 order_result = extended(dict(

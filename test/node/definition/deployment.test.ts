@@ -2,12 +2,14 @@
 // Method: tables in memory. Seeded writers and interruptions come between the pieces, and a model predicts the rows.
 import * as v from 'valibot';
 import { describe, expect, test } from 'vitest';
+import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
 import { collection, defineData } from '../../../node/definition/define.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { chance } from '../../simulation/random.ts';
 import { deploymentScene, withPlainOperations } from '../../support/definition/deployment.ts';
 import type { Untyped } from '../../support/definition/untyped.ts';
 import { rounds } from '../../support/effort.ts';
+import { memoryTable } from '../../support/tables/memory-table.ts';
 
 const partner = devAccount(2).publicKey;
 const define = (data: Untyped) => withPlainOperations(defineData(data));
@@ -456,6 +458,15 @@ test('an owner gains nothing by finishing a deployment again', async () => {
   const before = scene.rows();
   expect((await scene.access.send(finish, {})).cause).toBeNull();
   expect(scene.rows()).toEqual(before);
+});
+
+test('the only owner cannot finish once the table is sealed', async () => {
+  const { sandbox } = await sourceProgram(moved);
+  const table = await memoryTable(new Uint8Array(0), new Map(), '/', { rules: 7, sandbox });
+  const outcome = async () => (await table.run([finish]))[0]!.outcome;
+  expect(await outcome()).toEqual(['done', { reply: null }]);
+  table.isSealed = true;
+  expect(await outcome()).toEqual(['refused', expect.stringMatching(/^not-allowed/)]);
 });
 
 describe('while other writers interfere', () => {

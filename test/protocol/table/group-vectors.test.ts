@@ -45,6 +45,12 @@ test('their outcomes are those of the specification', () => {
           `"separator":"/","table":"${table}","timeMs":1800000000000,"writer":"${writer}"}]`,
       ],
     ],
+    [
+      [
+        `["done",{"createdMs":5,"key":"k","message":0,"owners":["${owner}"],"rules":7,"sealed":true,` +
+          `"separator":"/","table":"${table}","timeMs":1800000000000,"writer":"${writer}"}]`,
+      ],
+    ],
     [['["done",true]']],
     [['["invalid","a read asks for neither a key nor an allowed range"]']],
     [['["out-of-fuel","out-of-fuel"]']],

@@ -12,6 +12,7 @@ import {
   groupResultCodec,
   largeGroupLimits,
   type TableOrder,
+  toldTerms,
 } from '../../../protocol/table/encoding/orders.ts';
 import { recordLane, runGroup } from '../../../protocol/table/group.ts';
 import type { PartsRequest } from '../../../protocol/table/host.ts';
@@ -88,7 +89,9 @@ function run(
     phase = spent.merge;
     return { records };
   };
-  const result = host.run(runGroup({ terms: { ...terms, rules }, orders }));
+  const result = host.run(
+    runGroup({ terms: { ...terms, ...toldTerms(rules ?? 6, false) }, orders }),
+  );
   const outcomes = (groupLogCodec.decode(host.get(result.log.cid)).outcomes ?? [])
     .flatMap((bytes) => linesOfBytes(bytes))
     .map((line) => JSON.parse(line));

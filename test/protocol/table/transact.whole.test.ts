@@ -135,6 +135,7 @@ async function run(rows: AnyRows | TrieView, orders: readonly TableOrder[], sett
   const terms: TransactionTerms = {
     allows: 'transactions',
     rules: null,
+    isSealed: false,
     table: new Uint8Array(32).fill(7),
     root: whole.root,
     version: 1,

@@ -616,6 +616,7 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
       room: serial,
       allows: 'transactions',
       rules: 255,
+      isSealed: true,
       format: 2,
       patch: cid,
       owners: times(16, id),

@@ -11,6 +11,7 @@ import {
   orderShape,
   type TableOrder,
   type TransactionTerms,
+  toldTerms,
 } from '../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
@@ -35,6 +36,7 @@ export function groupOf(name: string, program: Uint8Array, cases: readonly Order
   const terms: TransactionTerms = {
     allows: 'transactions',
     rules: null,
+    isSealed: false,
     table: new Uint8Array(32).fill(7),
     root: viewOfLines(rows, separator).root,
     version: 1,
@@ -92,15 +94,19 @@ function signatureGroups(): readonly Group[] {
   const [ed25519, p256] = signatureCases('a')
     .filter(({ name }) => name === 'an ordinary signature')
     .map(({ kind, publicKey, signature, message }) => [kind, publicKey, signature, message]);
-  const checking = (name: string, rules: number | null, fuel: bigint, ...asked: string[][]) => {
+  const checking = (name: string, rules: number, fuel: bigint, ...asked: string[][]) => {
     const requests = asked.map((request) => JSON.stringify(request));
     const { terms, orders, ...group } = groupOf(name, answeringProgram(requests, '<$\n'));
-    return { ...group, terms: { ...terms, rules }, orders: [{ ...orders[0]!, fuel }] };
+    return {
+      ...group,
+      terms: { ...terms, ...toldTerms(rules, false) },
+      orders: [{ ...orders[0]!, fuel }],
+    };
   };
   const forOne = BigInt(signatureFuel.ed25519) + 100_000n;
   return [
     checking('an Ed25519 signature', 7, forOne, ed25519!),
-    checking('the same under rules 6', null, forOne, ed25519!),
+    checking('the same under rules 6', 6, forOne, ed25519!),
     checking('the same twice, with fuel for one check', 7, forOne, ed25519!, ed25519!),
     checking('a P-256 signature', 7, 2n ** 22n, p256!),
     checking('the same with an empty key', 7, 2n ** 22n, p256!.with(1, '')),
@@ -108,15 +114,15 @@ function signatureGroups(): readonly Group[] {
 }
 
 function updateGroups(): readonly Group[] {
-  const updating = (name: string, output: string, count = 1, rules: number | null = 7): Group => {
+  const updating = (name: string, output: string, count = 1, rules = 7): Group => {
     const orders = [{ lines: Array<string>(count).fill(line) }];
     const { terms, ...group } = groupOf(name, answeringProgram([], `${output}$\n`), orders);
-    return { ...group, terms: { ...terms, rules } };
+    return { ...group, terms: { ...terms, ...toldTerms(rules, false) } };
   };
   const taking = '+["b",1,null,null,0]\n+["a",-1,0,null,1]\n<"taken"\n!"full"\n=["c",1]\n<"empty"';
   return [
     updating('two additions, and then the fallback of the second', taking, 2),
-    updating('the same under rules 6', taking, 1, null),
+    updating('the same under rules 6', taking, 1, 6),
     updating('an addition to a row that is not a counter', '+["p/1",0,null,null,0]\n<1\n!"no"'),
     updating('a fallback that no addition names', '>["s",1]\n<1\n!"no"'),
     updating('a stream that is trimmed', '-["s",9,2]\n>["s",{"t":8}]\n>["s",{"t":8}]\n<1', 3),
@@ -131,7 +137,10 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
   const twice = { lines: [line, line] };
   const { fuel } = run(groupOf('', wrapping, [twice])).result.results[0]!;
   const ranging = ['["p/","p/2",9]', '["p/","p/",2]', '["p/", "p/", 2.0]'];
-  const told = groupOf('the input under rules 7', echo);
+  const told = (name: string, isSealed: boolean): Group => {
+    const group = groupOf(name, echo);
+    return { ...group, terms: { ...group.terms, rules: 7, isSealed } };
+  };
   const cases: readonly Group[] = [
     groupOf('the input', echo, [{ lines: ['[ "k\\u00e9", {"b":1.0,"a":2,"b":-0} ]'] }]),
     groupOf('messages and orders see earlier writes', wrapping, [twice, ...once]),
@@ -151,7 +160,8 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
     groupOf('a read before an endless loop', answeringProgram(['"a"'], '<$\n', op.loopForever)),
     groupOf('a read before an invalid request', answeringProgram(['"a"', '["p","p",1]'], '<$\n')),
     groupOf('a write before a refusal', answeringProgram(['"p/1"'], '=["a",2]\n!$\n')),
-    { ...told, terms: { ...told.terms, rules: 7 } },
+    told('the input under rules 7', false),
+    told('the input of a sealed table', true),
     ...signatureGroups(),
     ...updateGroups(),
   ];
@@ -164,8 +174,12 @@ export function groupVectors(): Readonly<Record<string, Vectors>> {
 }
 
 /** Vectors have only what is encoded, and so no tags. */
-function storedFields({ terms: { allows: _, rules, ...always }, orders, ...group }: Group) {
-  const terms = { ...always, ...(rules !== null && { rules }) };
+function storedFields({
+  terms: { allows: _, rules, isSealed, ...always },
+  orders,
+  ...group
+}: Group) {
+  const terms = { ...always, ...(rules !== null && { rules, isSealed }) };
   return { ...group, terms, orders: orders.map((order) => withoutTags(order, orderShape)) };
 }
 

@@ -22,6 +22,7 @@ import {
   type GroupLog,
   groupLogCodec,
   groupResultCodec,
+  toldTerms,
 } from '../../../protocol/table/encoding/orders.ts';
 import { type Gathered, gatheredCodec } from '../../../protocol/table/encoding/rounds.ts';
 import {
@@ -370,7 +371,11 @@ function largeLog(d: Draw) {
 
 export function transactionLog(d: Draw, rules: number | null): GroupLog {
   const { terms, orders } = largeLog(d);
-  const told = { owners: control(d).owners, createdMs: count(d), rules };
+  const told = {
+    owners: control(d).owners,
+    createdMs: count(d),
+    ...toldTerms(rules ?? 6, rules !== null && d.flag()),
+  };
   return {
     terms: { ...terms, allows: 'transactions', format: 2, ...told },
     orders: orders.map((one) =>

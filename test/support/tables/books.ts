@@ -61,6 +61,7 @@ export async function builtLedger(name: 'ledger' | 'ledger2'): Promise<Ledger> {
     const terms: GroupTerms = {
       allows: 'transactions',
       rules: null,
+      isSealed: false,
       table: new Uint8Array(32),
       root: view.root,
       version: 1,

@@ -10,6 +10,7 @@ import {
   type GroupTerms,
   groupLogCodec,
   type TableOrder,
+  toldTerms,
 } from '../../../protocol/table/encoding/orders.ts';
 import type { GroupProfile } from '../../../protocol/table/encoding/profile.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
@@ -45,6 +46,7 @@ export async function memoryTable(
     scope: { table: hex(address), createdMs: 1_700_000_000_000 },
     timeMs: 1_800_000_000_000,
     root: first.root,
+    isSealed: false,
     /** Those of the last order. */
     fuel: 0,
     profile: null as GroupProfile | null,
@@ -69,7 +71,7 @@ export async function memoryTable(
       };
       const terms: GroupTerms = {
         allows: 'transactions',
-        rules,
+        ...toldTerms(rules ?? 6, table.isSealed),
         table: address,
         root: table.root,
         version: 1,

@@ -2,12 +2,15 @@
 import { assert } from '../../../../protocol/assert.ts';
 import { controlOf } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
-import type { GroupLog, GroupResult } from '../../../../protocol/table/encoding/orders.ts';
+import {
+  type GroupLog,
+  type GroupResult,
+  toldTerms,
+} from '../../../../protocol/table/encoding/orders.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { runGroup } from '../../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
 import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
-import { callRulesOf } from '../../../../protocol/versions.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
 import { type UnpricedStart, unpricedGroup } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
@@ -32,13 +35,14 @@ export async function groupOfBatches(
 ): Promise<GroupLog> {
   assert(head.format === 2, 'only a table of format 2 runs transactions');
   const { createdMs } = head;
-  const { owners } = controlOf(head);
+  const { owners, threshold } = controlOf(head);
   const orders = batches.map(({ bytes, count }) => ({
     lines: bytes,
     fuelMax: fuelForTransactions(count, start.fuel),
   }));
-  const rules = callRulesOf((await node.status({ signal })).rules ?? genesis.version);
-  return unpricedGroup(start, { owners, createdMs, rules, room: trieBytesMax }, orders);
+  const rules = (await node.status({ signal })).rules ?? genesis.version;
+  const told = toldTerms(rules, threshold === null);
+  return unpricedGroup(start, { owners, createdMs, ...told, room: trieBytesMax }, orders);
 }
 
 /** What a local run of a program needs from a session. */

@@ -152,9 +152,12 @@ describe('a write', () => {
     expect(laneKindOf(world.record(job!)!)).toBe('hidden');
   });
 
-  test('tells a transaction the rules only from rules 7', () => {
-    const inputUnder = (version: number) => {
+  test('tells a transaction the rules, and of a seal, only from rules 7', () => {
+    const inputUnder = (version: number, threshold: number | null = 1) => {
       begin(4, {}, { version });
+      const control = { owners: [world.address(0)], threshold, reservesBulk: false };
+      const { program, writers } = world.head(table);
+      world.step([0, { kind: 'configure', table, program, writers, control }]);
       const order = world.order(table, [['a', 1]], { entry: 'transact', fuelMax: 2n ** 28n });
       world.step([1, order]);
       world.settle(table);
@@ -164,6 +167,9 @@ describe('a write', () => {
     expect(inputUnder(7)).toMatchObject({ rules: 7, key: 'a' });
     expect(inputUnder(6)).toMatchObject({ key: 'a' });
     expect(inputUnder(6)).not.toHaveProperty('rules');
+    expect(inputUnder(7, null)).toMatchObject({ sealed: true });
+    expect(inputUnder(7)).not.toHaveProperty('sealed');
+    expect(inputUnder(6, null)).not.toHaveProperty('sealed');
   });
 });
 
