@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 
 /** Rewrites today's paths to those of earlier releases, the latest first. */
 const moves: readonly (readonly [current: RegExp, earlier: string])[] = [
-  [/\/tables\/shelf\/shelf\.ts$/, '/storage/pages/page-store.ts'],
+  [/\/tables\/page-store\/page-store\.ts$/, '/storage/pages/page-store.ts'],
   [/^programs\/(jobs|tables)\//, 'programs/'],
   [/^node\/authoring\//, 'node/extras/authoring/'],
   [/\/storage\/pages\//, '/storage/'],

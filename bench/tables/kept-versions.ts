@@ -1,7 +1,7 @@
 /** Counts how many earlier versions of a large table a checkout's page store keeps in a given space. */
 import { createHash, randomInt } from 'node:crypto';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
-import type { NamedPage, TableShelf } from '../../node/validator/tables/shelf/shelf.ts';
+import type { NamedPage, PageStore } from '../../node/validator/tables/page-store/page-store.ts';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { rawCid } from '../../protocol/merkle/blob.ts';
 import { importFrom } from '../support/import-from.ts';
@@ -12,10 +12,12 @@ const retiredBytesMax = 256 * 1024 * 1024;
 const lineBytes = 30;
 
 export async function keptVersions(checkout: string): Promise<number> {
-  const { openTableShelf } = await importFrom(checkout, 'node/validator/tables/shelf/shelf.ts');
+  const module = await importFrom(checkout, 'node/validator/tables/page-store/page-store.ts');
+  // Up to release 0.7, the function has the second name.
+  const openPageStore = module.openPageStore ?? module.openTableShelf;
   const directory = temporaryFolder('versions');
   const blobs = { claim: () => {}, release: () => {} };
-  const shelf: TableShelf = await openTableShelf({
+  const pageStore: PageStore = await openPageStore({
     directory,
     blobs,
     retiredBytesMax,
@@ -35,7 +37,7 @@ export async function keptVersions(checkout: string): Promise<number> {
   );
   const versions: (readonly Uint8Array[])[] = [];
   try {
-    await shelf.put(table, pages, { isHeld: true });
+    await pageStore.put(table, pages, { isHeld: true });
     for (let version = 1; version <= shape.versionCount; version++) {
       versions.push(pages.map(({ cid }) => cid));
       const changed = new Map<number, Uint8Array>();
@@ -47,20 +49,20 @@ export async function keptVersions(checkout: string): Promise<number> {
         changed.set(at, bytes);
       }
       const added = [...changed].map(([at, bytes]) => (pages[at] = pageOf(at, bytes)));
-      await shelf.put(table, added, { isHeld: true });
+      await pageStore.put(table, added, { isHeld: true });
       const own = new Set(pages.map(({ cid }) => hex(cid)));
-      await shelf.settle(table, {
+      await pageStore.settle(table, {
         versions: { own, all: own },
         runMs: version,
         epoch: 0,
         timeMs: version,
       });
-      await shelf.expire(version);
+      await pageStore.expire(version);
     }
-    const lost = versions.findLastIndex((cids) => cids.some((cid) => !shelf.has(table, cid)));
+    const lost = versions.findLastIndex((cids) => cids.some((cid) => !pageStore.has(table, cid)));
     return versions.length - 1 - lost;
   } finally {
-    await shelf.close();
+    await pageStore.close();
     await removeTemporaryFolder(directory);
   }
 }

@@ -36,5 +36,7 @@ test.each([
 );
 
 test('the search finds such functions in code for Node 22', async () => {
-  expect(await linesWithNewerFunctions('node/validator/tables/shelf/files.ts')).not.toEqual([]);
+  expect(await linesWithNewerFunctions('node/validator/tables/page-store/files.ts')).not.toEqual(
+    [],
+  );
 });

@@ -231,7 +231,7 @@ const rules = {
     // These use real time only for what expires, or works in a peer's favor.
     const realTime =
       /\/(address-book|ban-and-repair|dial-peers|expiring-peer-list|gossip[^/]*|pacer|requests|discovery)\.ts$/;
-    if (!/^node\/validator\/(network\/|tables\/(ask-holders|shelf\/fetch)\.ts)/.test(path))
+    if (!/^node\/validator\/(network\/|tables\/(ask-holders|page-store\/fetch)\.ts)/.test(path))
       return [];
     const found = /\bAbortSignal\.timeout\b|\bdeadline\(|\bperformance\.now\b/g;
     return (codeOf(text).match(found) ?? [])

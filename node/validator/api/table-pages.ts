@@ -18,7 +18,7 @@ import { cidView, type TableView } from '../../api-schema/table-views.ts';
 import { firstIndex } from '../../base/sorted-set.ts';
 import type { TableRoot } from '../tables/keeping.ts';
 import type { WantedTrie } from '../tables/node-tables.ts';
-import { type Eviction, retiredMs } from '../tables/shelf/shelf.ts';
+import { type Eviction, retiredMs } from '../tables/page-store/page-store.ts';
 import type { ApiParts } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { listVersionReader, type RouteFetch } from './legacy/table-list.ts';

@@ -20,9 +20,8 @@ import {
   handshakesPerSecondMax,
   inboundStreamCountMax,
   loopbackHandshakesPerSecondMax,
-  type NetworkNames,
-  streamProtocols,
 } from './limits.ts';
+import { type NetworkNames, streamProtocols } from './names.ts';
 import { ignoreObservedAddresses } from './patches/host-internals.ts';
 import { withSodiumCipher } from './patches/noise-cipher.ts';
 import { batching, thrifty } from './patches/packets.ts';

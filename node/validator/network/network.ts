@@ -38,14 +38,8 @@ import { NetworkError } from './error.ts';
 import { hangUp, startWatchdog, type Watchdog } from './gossip/ban-and-repair.ts';
 import { type Gossip, startGossip } from './gossip/gossip.ts';
 import { createHost, type Host } from './libp2p-host.ts';
-import {
-  type NetworkEvent,
-  type NetworkLog,
-  type NetworkNames,
-  networkNames,
-  strangerMs,
-  type Unreachable,
-} from './limits.ts';
+import { type NetworkEvent, type NetworkLog, strangerMs, type Unreachable } from './limits.ts';
+import { type NetworkNames, networkNames } from './names.ts';
 import { listeningOf, stopHost } from './patches/host-internals.ts';
 import { checkLibrary } from './patches/library-check.ts';
 import type { SavedAddresses } from './peers/address-book.ts';
@@ -385,8 +379,8 @@ async function startOn(
     throw cause;
   }
   let watchdog: Watchdog | null = null;
-  const ruined = (peer: string): void => watchdog?.ban(peer);
-  const gossip = startGossip(host.services.pubsub, names, handlers, log, ruined, budgets);
+  const banPeer = (peer: string): void => watchdog?.ban(peer);
+  const gossip = startGossip(host.services.pubsub, names, handlers, log, banPeer, budgets);
   const asker = createAsker(host, names);
   const { score, gossips } = gossip;
   const alsoDo = (): void => {

@@ -20,7 +20,7 @@ import { StorageError } from '../storage/error.ts';
 import { askPeers } from './sync.ts';
 
 const roundPauseMs = 2_000;
-/** Bounds the memory and the requests that a ruined disk can cause. Further rows are noticed later. */
+/** Bounds the memory and the requests that a failing disk can cause. Further rows are noticed later. */
 const pendingCountMax = 256;
 
 /** The damage that was found since the start. */

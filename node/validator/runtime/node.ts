@@ -67,7 +67,7 @@ import { readKept, refuseOtherKey } from '../storage/chain/recovery.ts';
 import { tableJobChanges } from '../storage/chain/table-jobs.ts';
 import { transactionChanges } from '../storage/chain/transaction-index.ts';
 import { StorageError } from '../storage/error.ts';
-import { isTableRequest } from '../tables/shelf/requests.ts';
+import { isTableRequest } from '../tables/page-store/requests.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
 import { answerForget } from './forget.ts';

@@ -90,7 +90,7 @@ export function nodeApi(
     history: parts.history,
     isRestoring: options.restoringKeys != null,
     halt,
-    damage: () => ({ ...parts.damage.counts(), pages: parts.tables.face.health().damaged }),
+    damage: () => ({ ...parts.damage.counts(), pages: parts.tables.queries.health().damaged }),
     ...jobAnswers(parts, driver),
     storeRefusal: (urls, submitter) => {
       const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));
@@ -112,7 +112,7 @@ export function nodeApi(
     machines: parts.machines,
     adminChanges: parts.adminLog.read,
     transitionCost: parts.transitionCosts.of,
-    tables: parts.tables.face,
+    tables: parts.tables.queries,
     outputs: nodeOutputs(parts, (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs)),
     ...transactionAnswers(parts.transactions, driver, parts.batches.lacks),
     fetchInputs: (signed) => parts.batches.bring(signed, null),

@@ -103,7 +103,7 @@ function startConfirmations(parts: HolderParts): Confirmations {
 
 /** @see spec/protocol/storage.md B23 */
 export function startHolder(parts: HolderParts): TableHolder {
-  const { shelf, keepings, failed } = parts;
+  const { pageStore, keepings, failed } = parts;
   const stopped = new AbortController();
   const { signal } = stopped;
   const confirmations = startConfirmations(parts);
@@ -118,7 +118,7 @@ export function startHolder(parts: HolderParts): TableHolder {
     if (head === null) return true;
     if (head.isDeleted) {
       // A lane may already be working on a new table at this address.
-      await shelf.drop(table, final.chain.header.timeMs);
+      await pageStore.drop(table, final.chain.header.timeMs);
       for (const keeping of Object.values(keepings)) await keeping.drop(table);
       return true;
     }

@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/ledger/tables/store.ts';
 import type { Duty } from '../../../protocol/replica/effect.ts';
 import type { TableFormat } from '../../../protocol/table/encoding/format.ts';
-import type { TableShelf } from './shelf/shelf.ts';
+import type { PageStore } from './page-store/page-store.ts';
 import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
 
 /** The size of a busy table that all seats keep, in each format. */
@@ -25,7 +25,7 @@ const recentRecordCount = 8;
 export type FinalView = { readonly chain: ChainState; readonly rules: LedgerRules };
 
 export type ShareParts = {
-  readonly shelf: TableShelf;
+  readonly pageStore: PageStore;
   readonly supply: TableSupply;
   readonly keys: SeatKeys | null;
   readonly final: () => FinalView;
@@ -87,7 +87,7 @@ export type FormatKeeping = {
   readonly hold: (request: HoldRequest) => Promise<boolean>;
   /** Makes the next `hold` check all of the share again. */
   readonly doubt: (table: Uint8Array) => void;
-  /** Removes what this format keeps of a table outside the shelf. */
+  /** Removes what this format keeps of a table outside the page store. */
   readonly drop: (table: Uint8Array) => Promise<void>;
   /** Reads all that this node holds, so that damage is found. */
   readonly scrub: (kept: KeptTable) => Promise<void>;
@@ -100,7 +100,7 @@ export type FormatKeeping = {
     surveyed: SurveyedTable,
     isConnected: (key: Hex) => boolean,
   ) => Promise<readonly TableHolding[] | null>;
-  /** How a lane gets the blobs that are on the shelves of this node and its peers. */
+  /** How a lane gets the blobs that are in the page stores of this node and its peers. */
   readonly laneReader: (task: TableLaneTask, duty: Duty, limits: FetchTimeouts) => LaneReader;
 };
 

@@ -38,7 +38,12 @@ import { taskOutcome } from '../runtime/machines/turns.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import type { Keepings } from './keeping.ts';
 import { answerSeatParts, type PartCertificates } from './lane-parts.ts';
-import { type LeaseReason, type NamedPage, retiredMs, type TableShelf } from './shelf/shelf.ts';
+import {
+  type LeaseReason,
+  type NamedPage,
+  type PageStore,
+  retiredMs,
+} from './page-store/page-store.ts';
 import { storedTransactions } from './stored-transactions.ts';
 import type { FetchTimeouts, PageReader, TableSupply } from './supply.ts';
 import type { TrieKeeper } from './trie/keeper.ts';
@@ -53,7 +58,7 @@ const timeoutMsMax = 5_000;
 
 /** What table lanes need from their node, in addition to what all lanes need. */
 export type TableLaneParts = {
-  readonly shelf: TableShelf;
+  readonly pageStore: PageStore;
   readonly supply: TableSupply;
   readonly keepings: Keepings;
   readonly tries: Pick<TrieKeeper, 'open'>;
@@ -130,7 +135,7 @@ export async function runTableTask(
     await host.written();
     if (makesVersion(duty, task)) {
       mark('B36');
-      await parts.shelf.hold(task.table, []);
+      await parts.pageStore.hold(task.table, []);
     }
     const gathered = task.kind === 'gather' && !parts.lie ? gatheredCodec.decode(value) : null;
     if (gathered?.kind === 'done' && gathered.refusals !== null) await host.keep(gathered.refusals);
@@ -166,27 +171,27 @@ async function compute(
 /** Returns a function that answers a lane's requests to read. It rejects with an abstention. */
 function blobReader(
   supply: TableSupply,
-  readShelved: PageReader,
+  readPages: PageReader,
   task: TableLaneTask,
   limits: FetchTimeouts,
 ): (request: Extract<TableRequest, { kind: 'read' }>) => Promise<readonly Uint8Array[]> {
   const batch = task.kind === 'gather' ? task.input.batch : null;
   /** A batch is an upload, so it is in the blob store no matter how small it is. */
-  const isShelved = (cid: Uint8Array): boolean =>
+  const isPage = (cid: Uint8Array): boolean =>
     cidCodec(cid as Cid) === rawCodec && !(batch !== null && sameBytes(cid, batch.cid));
   return async ({ cids, prefixes, bytesMax }) => {
-    const short = [...cids.keys()].filter((at) => isShelved(cids[at]!));
+    const short = [...cids.keys()].filter((at) => isPage(cids[at]!));
     const wanted = short.map((at) => ({ cid: cids[at]!, prefix: prefixes?.[at] ?? null }));
     const found: Uint8Array[] = [];
     const take = (at: number, bytes: Uint8Array | null): void => {
       if (bytes === null || bytes.length > bytesMax) throw new Abstention('unavailable');
       found[at] = bytes;
     };
-    const shelved = await readShelved(wanted);
-    for (const [place, bytes] of shelved.entries()) take(short[place]!, bytes);
+    const pages = await readPages(wanted);
+    for (const [place, bytes] of pages.entries()) take(short[place]!, bytes);
     const reads = boundedWork(laneFetchCountMax, limits.signal);
     for (const [at, cid] of cids.entries())
-      if (!isShelved(cid))
+      if (!isPage(cid))
         await reads.add(async (signal) =>
           take(at, await supply.blob(cid, bytesMax, { ...limits, signal })),
         );
@@ -195,9 +200,9 @@ function blobReader(
   };
 }
 
-/** Stores a lane's output in the background. Small blobs are collected, and go to the shelf together. */
+/** Stores a lane's output in the background. Small blobs are collected, and go to the page store together. */
 function blobWriter(
-  { shelf, blobs }: SeatHostParts,
+  { pageStore, blobs }: SeatHostParts,
   table: Uint8Array,
   why: LeaseReason,
   signal: AbortSignal,
@@ -205,7 +210,7 @@ function blobWriter(
   const writes = boundedWork(writeCountMax, signal);
   const store = (cid: Uint8Array, bytes: Uint8Array, manifest: Uint8Array | null) =>
     writes.add(async () => {
-      await shelf.pin(table, cid, bytes.length, why);
+      await pageStore.pin(table, cid, bytes.length, why);
       await blobs.putAs(cid, bytes, { manifest });
     });
   const unwritten: NamedPage[] = [];
@@ -213,7 +218,7 @@ function blobWriter(
   const writeCollected = async (): Promise<void> => {
     const collected = unwritten.splice(0);
     unwrittenBytes = 0;
-    if (collected.length > 0) await writes.add(() => shelf.put(table, collected, why));
+    if (collected.length > 0) await writes.add(() => pageStore.put(table, collected, why));
   };
   const write = async (request: Extract<TableRequest, { kind: 'write' }>) => {
     const cids: Uint8Array[] = [];
@@ -238,7 +243,7 @@ function blobWriter(
   };
   /** Keeps a blob for a day, even after its transition has ended. */
   const keep = async (cid: Uint8Array): Promise<void> =>
-    shelf.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
+    pageStore.pin(table, cid, (await blobs.size(cid)) ?? 0, { untilMs: Date.now() + retiredMs });
   return { write, writeList, keep, written: () => writeCollected().finally(writes.finish) };
 }
 

@@ -7,7 +7,7 @@ import type { TableJournal } from './journal/journal.ts';
 import type { TableHolding, TableRoot } from './keeping.ts';
 import type { PartCount } from './lane.ts';
 import type { PageMaintenance } from './maintenance.ts';
-import type { TableShelf } from './shelf/shelf.ts';
+import type { PageStore } from './page-store/page-store.ts';
 import type { WantedPage } from './supply.ts';
 import type { NodeTries } from './trie/tries.ts';
 
@@ -62,7 +62,7 @@ export type NodeTables = {
   readonly health: () => ReturnType<PageMaintenance['report']> & { readonly damaged: number };
   /** Our seat's progress in the job of a round; null unless it is running parts of it. */
   readonly ownParts: (job: Uint8Array) => PartCount | null;
-  readonly eviction: TableShelf['eviction'];
+  readonly eviction: PageStore['eviction'];
   readonly journal: Pick<TableJournal, 'next' | 'receipt' | 'receiptBefore' | 'input'>;
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };

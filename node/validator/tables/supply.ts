@@ -1,4 +1,4 @@
-/** Gets the blobs of tables from the local disk, or otherwise from peers. Those on the shelf are called pages. */
+/** Gets the blobs of tables from the local disk, or otherwise from peers. Those in the page store are called pages. */
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { LedgerRules } from '../../../protocol/ledger/chain.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
@@ -8,10 +8,10 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { bucketOf } from '../../../protocol/table/holders.ts';
 import { boundedWork, isSliceOver, nextSlice } from '../../base/async.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
-import type { PageFetch, PageFetcher } from './shelf/fetch.ts';
-import { leaseName } from './shelf/leases.ts';
-import { askedPageCountMax, type PageBases } from './shelf/requests.ts';
-import type { NamedPage, TableShelf } from './shelf/shelf.ts';
+import type { PageFetch, PageFetcher } from './page-store/fetch.ts';
+import { leaseName } from './page-store/leases.ts';
+import type { NamedPage, PageStore } from './page-store/page-store.ts';
+import { askedPageCountMax, type PageBases } from './page-store/requests.ts';
 
 /** Timeout in milliseconds for peers to supply what a reader asks for. */
 export const readTimeoutMs = 1_000;
@@ -26,7 +26,7 @@ const prefetchedCountMax = 32;
 const prefetchCountMax = 8;
 
 export type TableSupplyParts = {
-  readonly shelf: TableShelf;
+  readonly pageStore: PageStore;
   readonly blobs: Blobs;
   readonly fetchPages: PageFetcher;
   readonly fetchBlob: (cid: Uint8Array, bytesMax: number, limits: FetchTimeouts) => Promise<void>;
@@ -79,7 +79,7 @@ export function tableSupply(
   parts: TableSupplyParts,
   readBases?: (table: Uint8Array, wanted: readonly WantedPage[]) => Promise<PageBases>,
 ): TableSupply {
-  const { shelf, blobs } = parts;
+  const { pageStore, blobs } = parts;
   const fetch: TableSupply['fetch'] = async (of, wanted, limits, take) => {
     const rules = parts.rules();
     const holders = tableHolders(of, rules);
@@ -138,7 +138,9 @@ export function tableSupply(
     blob,
     prefetch: (of, cids, signal) => {
       const wanted = cids
-        .filter((cid) => !shelf.has(of.table, cid) && prefetched.get(leaseName(cid)) === undefined)
+        .filter(
+          (cid) => !pageStore.has(of.table, cid) && prefetched.get(leaseName(cid)) === undefined,
+        )
         .map((cid) => ({ cid, prefix: null }));
       if (wanted.length === 0 || prefetchCount >= prefetchCountMax) return;
       prefetchCount += 1;
@@ -155,7 +157,7 @@ export function tableSupply(
       for (let at = 0; at < wanted.length; at += readCountMax) {
         if (isSliceOver()) await nextSlice();
         const cids = wanted.slice(at, at + readCountMax).map(({ cid }) => cid);
-        found.push(...(await shelf.read(of.table, cids)));
+        found.push(...(await pageStore.read(of.table, cids)));
       }
       for (const [at, { cid }] of wanted.entries())
         found[at] ??= prefetched.get(leaseName(cid)) ?? null;

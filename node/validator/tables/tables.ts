@@ -2,7 +2,7 @@
  * Computes, stores and serves tables on a node.
  *
  * One transaction takes this path. `lane.ts` runs its group, if our seat is drawn, on the rows that `trie/`
- * opens. The lane puts the group's patch and log on the shelf (`shelf/`), and votes. Once the new root is
+ * opens. The lane puts the group's patch and log in the page store (`page-store/`), and votes. Once the new root is
  * final, `holder.ts` has `trie/` apply the patch, and `journal/` keeps the receipt and the log.
  *
  * - `keeping.ts` is the interface to a table's stored rows. `trie/` implements it for format 2, and `legacy/`
@@ -52,10 +52,10 @@ import { pageKeeping } from './legacy/keeping.ts';
 import { pageSupply } from './legacy/page-supply.ts';
 import { type PageMaintenance, startMaintenance } from './maintenance.ts';
 import type { NodeTables, WantedTrie } from './node-tables.ts';
+import { pageFetcher } from './page-store/fetch.ts';
+import { openPageStore } from './page-store/page-store.ts';
+import { answerTableRequest } from './page-store/requests.ts';
 import { seatRequests } from './seat-requests.ts';
-import { pageFetcher } from './shelf/fetch.ts';
-import { answerTableRequest } from './shelf/requests.ts';
-import { openTableShelf } from './shelf/shelf.ts';
 import { emptyBlobCid, readTimeoutMs, type TableSupplyParts, tableSupply } from './supply.ts';
 import { answerTrieRequest, isTrieRequest } from './trie/requests.ts';
 import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
@@ -66,7 +66,7 @@ type CertifiedEffect = Extract<Effect, { readonly kind: 'certified' }>;
 const prefetchedLogBytesMax = 16 * 1024;
 
 export type TableKeeping = {
-  readonly face: NodeTables;
+  readonly queries: NodeTables;
   readonly lane: TableLaneParts;
   /** To be called with each key of the stored state, before `restore`. */
   readonly noteKey: (key: Uint8Array) => void;
@@ -121,7 +121,7 @@ async function openStores(parts: TableKeepingParts, late: LateParts) {
     late.damagedCount++;
     late.holder.doubt(table);
   };
-  const shelf = await openTableShelf({
+  const pageStore = await openPageStore({
     ...parts,
     otherRetiredBytes: () => late.tries?.retiredBytes() ?? 0,
     discarded: () => parts.noteFolder(parts.directory),
@@ -136,23 +136,23 @@ async function openStores(parts: TableKeepingParts, late: LateParts) {
       if (table !== null) late.journalWriter?.fill(table);
     },
   }).catch(async (error: unknown) => {
-    await shelf.close();
+    await pageStore.close();
     throw error;
   });
-  return { shelf, journal, noteDamage };
+  return { pageStore, journal, noteDamage };
 }
 
 /** Opens the stores, and connects them to the peers and to the keeping of each format. */
 async function connectTables(parts: TableKeepingParts, late: LateParts, signal: AbortSignal) {
   const { network, keys, blobs, failed } = parts;
-  const { shelf, journal, noteDamage } = await openStores(parts, late);
+  const { pageStore, journal, noteDamage } = await openStores(parts, late);
   const final = (): FinalView => late.final;
   const keysOf = peerKeys(network, parts.rules);
   const askHolders = holderAsker(network, keysOf);
   const drawn = groupSeats();
   const supplyParts: TableSupplyParts = {
     ...parts,
-    shelf,
+    pageStore,
     fetchPages: pageFetcher(askHolders),
     rules: () => final().rules,
     lastSeatsOf: drawn.of,
@@ -162,9 +162,9 @@ async function connectTables(parts: TableKeepingParts, late: LateParts, signal: 
   const answer: TableKeeping['answer'] = (body) =>
     isTrieRequest(body)
       ? answerTrieRequest(tries, body)
-      : answerTableRequest(shelf, proveSeat, body);
+      : answerTableRequest(pageStore, proveSeat, body);
   const seats = seatRequests(parts, keysOf, answer);
-  const common = { shelf, supply: tableSupply(supplyParts), blobs, keys, failed, final };
+  const common = { pageStore, supply: tableSupply(supplyParts), blobs, keys, failed, final };
   const look = (table: Uint8Array): void => late.holder.look(table);
   const tries: NodeTries = await openTries({
     ...parts,
@@ -176,7 +176,7 @@ async function connectTables(parts: TableKeepingParts, late: LateParts, signal: 
     copied: look,
     signal,
   }).catch(async (error: unknown) => {
-    await shelf.close().finally(journal.close);
+    await pageStore.close().finally(journal.close);
     throw error;
   });
   late.tries = tries;
@@ -193,8 +193,8 @@ async function connectTables(parts: TableKeepingParts, late: LateParts, signal: 
   return { ...common, journal, tries, keepings, index, drawn, seats, answer, signal };
 }
 
-function tablesFace(
-  { shelf, supply, tries, keepings, index, seats, journal }: ConnectedTables,
+function tableQueries(
+  { pageStore, supply, tries, keepings, index, seats, journal }: ConnectedTables,
   late: LateParts,
   running: TableLaneParts['running'],
 ): NodeTables {
@@ -203,7 +203,7 @@ function tablesFace(
     if (sameBytes(cid, emptyBlobCid)) return new Uint8Array(0);
     const head = index.store().head(table).get();
     if (head !== null && cidCodec(cid) === rawCodec) {
-      // Small logs and refusals are on the shelf, but a batch never is.
+      // Small logs and refusals are in the page store, but a batch never is.
       const of = { table, adversary: head.adversary };
       const [page] = await supply.pages(of, [{ cid, prefix: null }], { signal, fetchTimeoutMs: 0 });
       if (page != null) return page.length <= bytesMax ? page : null;
@@ -235,9 +235,9 @@ function tablesFace(
     offerWitness: tries.restore,
     health: () => ({ ...late.maintenance.report(), damaged: late.damagedCount }),
     ownParts: (job) => ownPartsOf(running, job),
-    eviction: (table) => tries.eviction(table) ?? shelf.eviction(table),
+    eviction: (table) => tries.eviction(table) ?? pageStore.eviction(table),
     journal,
-    bytes: (table) => (tries.has(table) ? tries : shelf).bytes(table),
+    bytes: (table) => (tries.has(table) ? tries : pageStore).bytes(table),
   };
 }
 
@@ -248,7 +248,7 @@ function chainFollower(
   late: LateParts,
   read: NodeTables['read'],
 ): Pick<TableKeeping, 'restore' | 'start' | 'follow'> {
-  const { shelf, index, drawn, seats, signal } = tables;
+  const { pageStore, index, drawn, seats, signal } = tables;
   const { holder } = late;
   const keepInputs = inputPinner(parts, index);
   let restored: readonly Uint8Array[] = [];
@@ -289,7 +289,7 @@ function chainFollower(
       if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
       holder.tick();
-      shelf.expire(next.chain.header.timeMs).catch(parts.failed);
+      pageStore.expire(next.chain.header.timeMs).catch(parts.failed);
     },
   };
 }
@@ -313,7 +313,7 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
   const stopped = new AbortController();
   const late = { damagedCount: 0 } as LateParts;
   const tables = await connectTables(parts, late, stopped.signal);
-  const { shelf, supply, journal, tries, keepings } = tables;
+  const { pageStore, supply, journal, tries, keepings } = tables;
   late.holder = startHolder({
     ...tables,
     followConversion: conversionFollower(keepings[1], keepings[2]),
@@ -321,12 +321,12 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     isWaiting: (id) => late.driver.state().pool.transactions.own.has(id),
   });
   const running: TableLaneParts['running'] = new Set();
-  const face = tablesFace(tables, late, running);
+  const queries = tableQueries(tables, late, running);
   return {
-    ...chainFollower(parts, tables, late, face.read),
-    face,
+    ...chainFollower(parts, tables, late, queries.read),
+    queries,
     lane: {
-      shelf,
+      pageStore,
       supply,
       keepings,
       tries,
@@ -349,6 +349,6 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
         late.journalWriter?.drained(),
       ]);
     },
-    close: () => shelf.close().finally(journal.close).finally(tries.close),
+    close: () => pageStore.close().finally(journal.close).finally(tries.close),
   };
 }

@@ -8,7 +8,7 @@ import { wait } from '../../../node/base/async.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { Executor } from '../../../node/base/interfaces.ts';
 import type { AnwansiNode, NodeOptions } from '../../../node/validator/runtime/node.ts';
-import { requestedPageCount } from '../../../node/validator/tables/shelf/requests.ts';
+import { requestedPageCount } from '../../../node/validator/tables/page-store/requests.ts';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';

@@ -17,7 +17,7 @@ import { type MirrorDatabase, openDatabase } from '../../../node/mirror/database
 import { runMirror } from '../../../node/mirror/mirror.ts';
 import { startApi } from '../../../node/validator/api/server.ts';
 import type { NodeOptions } from '../../../node/validator/runtime/node.ts';
-import { PageFiles } from '../../../node/validator/tables/shelf/files.ts';
+import { PageFiles } from '../../../node/validator/tables/page-store/files.ts';
 import { links } from '../../../pages/explorer/links.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';

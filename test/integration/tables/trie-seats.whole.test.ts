@@ -7,7 +7,7 @@ import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { AnwansiNode, NodeOptions } from '../../../node/validator/runtime/node.ts';
-import { requestedPageCount } from '../../../node/validator/tables/shelf/requests.ts';
+import { requestedPageCount } from '../../../node/validator/tables/page-store/requests.ts';
 import {
   answerTrieRequest,
   isTrieRequest,

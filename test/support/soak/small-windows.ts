@@ -16,8 +16,8 @@ const edits: Readonly<Record<string, readonly Edit[]>> = {
   'storage/blobs/retention.ts': [divided('keptViewCount', 8), divided('pruneStep', 8)],
   'storage/level.ts': [divided('writeBufferSize', 8)],
   'tables/journal/journal.ts': [[/level: \{/, '$& writeBufferSize: 256 * 1024,']],
-  'tables/shelf/leases.ts': [divided('writeBufferSize', 32)],
-  'tables/shelf/shelf.ts': [divided('pageFileBytes', 32)],
+  'tables/page-store/leases.ts': [divided('writeBufferSize', 32)],
+  'tables/page-store/page-store.ts': [divided('pageFileBytes', 32)],
   'tables/trie/store/trie-store.ts': [divided('segmentBytesMin', 4)],
 };
 

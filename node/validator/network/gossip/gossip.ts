@@ -23,16 +23,15 @@ import {
   gossipQueueBytesMax,
   lazyHeartbeatCount,
   type NetworkLog,
-  type NetworkNames,
   repeatCountMax,
   repeatHoldMs,
   repeatMs,
   replayRate,
   seenMs,
   tickBytes,
-  topics,
   unwantedBytesMin,
 } from '../limits.ts';
+import { type NetworkNames, topics } from '../names.ts';
 import { gossipDirectly, publishToPreferred } from '../patches/gossip-direct.ts';
 import { type GossipChecks, screenGossip } from '../patches/gossip-incoming.ts';
 import { internalsOf } from '../patches/gossip-internals.ts';
@@ -75,7 +74,7 @@ const topicScore = {
  */
 const falseCountMax = 5;
 const forgiveMs = 12_000;
-const blamedCountMax = 4_096;
+const countedPeerCountMax = 4_096;
 
 /** The size of the mesh: how many peers get a message directly, with minimum and maximum. */
 export type MeshShape = Readonly<Record<'D' | 'Dlo' | 'Dhi' | 'Dout' | 'Dscore' | 'Dlazy', number>>;
@@ -172,7 +171,7 @@ export type Gossip = {
 /**
  * Subscribes to all topics of a started host, and validates messages for the library.
  *
- * @param ruined - Called when a peer has sent too many invalid messages. Its score shows the same,
+ * @param banPeer - Called when a peer has sent too many invalid messages. Its score shows the same,
  * but the library updates it only once a second.
  */
 export function startGossip(
@@ -180,7 +179,7 @@ export function startGossip(
   names: NetworkNames,
   handlers: Pick<NetworkHandlers, 'judge' | 'heard' | 'received'>,
   log: NetworkLog,
-  ruined: (peer: string) => void,
+  banPeer: (peer: string) => void,
   budgets: Pick<PeerBudgets, 'spend' | 'accepted' | 'isPreferred'>,
 ): Gossip {
   // Passes the payload from the validator to the listener below, so that it is copied and validated
@@ -189,7 +188,7 @@ export function startGossip(
   const inside = internalsOf(pubsub);
   const direct = directTopic(names);
   const replays = replayLimit(budgets.isPreferred);
-  const judge = judgeOf(handlers, log, ruined);
+  const judge = judgeOf(handlers, log, banPeer);
   const listen = ({ detail }: CustomEvent<GossipsubMessage>): void => {
     const topic = names.topicOf(detail.msg.topic);
     const payload = accepted.get(detail.msg);
@@ -206,7 +205,7 @@ export function startGossip(
   screenGossip(inside, {
     spend: budgets.spend,
     directTopic: direct,
-    takeDirectFrame: directFrameReceiver(handlers, log, ruined, budgets.accepted),
+    takeDirectFrame: directFrameReceiver(handlers, log, banPeer, budgets.accepted),
     isExcessReplay: replays.isExceeded,
   });
   pubsub.addEventListener('gossipsub:message', listen);
@@ -263,16 +262,16 @@ export function startGossip(
 function directFrameReceiver(
   { received }: Pick<NetworkHandlers, 'received'>,
   log: NetworkLog,
-  ruined: (peer: string) => void,
+  banPeer: (peer: string) => void,
   accepted: () => void,
 ): GossipChecks['takeDirectFrame'] {
-  const blame = blamer(ruined);
+  const countInvalid = invalidMessageCounter(banPeer);
   const take = (peer: string, data: Uint8Array): void => {
     const verdict = received?.(data, peer);
     if (verdict?.verdict === 'accept') accepted();
     if (verdict === undefined || verdict.verdict === 'accept') return;
     log({ kind: 'judged', topic: 'direct', peer, verdict: verdict.verdict, code: verdict.code });
-    if (verdict.verdict === 'reject') blame(peer, performance.now());
+    if (verdict.verdict === 'reject') countInvalid(peer, performance.now());
   };
   return (peer, data) => {
     try {
@@ -314,10 +313,10 @@ function replayLimit(isPreferred: PeerBudgets['isPreferred']): ReplayLimit {
 function judgeOf(
   { judge }: Pick<NetworkHandlers, 'judge'>,
   log: NetworkLog,
-  ruined: (peer: string) => void,
+  banPeer: (peer: string) => void,
 ): (topic: Topic, payload: Uint8Array | null, peer: string) => TopicValidatorResult {
   const repeats = repeatWindow();
-  const blame = blamer(ruined);
+  const countInvalid = invalidMessageCounter(banPeer);
   const verdictOf = (topic: Topic, payload: Uint8Array | null, peer: string): Verdict | null => {
     if (payload === null) return reject('NETWORK_MESSAGE_SIZE');
     // A monotonic clock, so that changes of the system time do not affect the hold.
@@ -350,13 +349,15 @@ function judgeOf(
     }
     mark('W11');
     if (payload !== null) repeats.forget(topic, payload);
-    blame(peer, performance.now());
+    countInvalid(peer, performance.now());
     return TopicValidatorResult.Reject;
   };
 }
 
 /** Counts invalid messages per peer. One is forgiven every `forgiveMs`. */
-function blamer(ruined: (peer: string) => void): (peer: string, nowMs: number) => void {
+function invalidMessageCounter(
+  banPeer: (peer: string) => void,
+): (peer: string, nowMs: number) => void {
   const counts = new Map<string, { count: number; atMs: number }>();
   return (peer, nowMs) => {
     const last = counts.get(peer) ?? { count: 0, atMs: nowMs };
@@ -365,10 +366,10 @@ function blamer(ruined: (peer: string) => void): (peer: string, nowMs: number) =
     counts.delete(peer);
     counts.set(peer, { count, atMs: nowMs });
     for (const oldest of counts.keys()) {
-      if (counts.size <= blamedCountMax) break;
+      if (counts.size <= countedPeerCountMax) break;
       counts.delete(oldest);
     }
-    if (count > falseCountMax) ruined(peer);
+    if (count > falseCountMax) banPeer(peer);
   };
 }
 

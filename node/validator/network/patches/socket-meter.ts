@@ -1,7 +1,8 @@
 /** Paces the reading of a socket, and measures the bytes that all layers above it hold for its peer. */
 import type { Connection, MultiaddrConnection, Stream } from '@libp2p/interface';
 import { mark } from '../../../../protocol/assert.ts';
-import { smallStreamBytesMax, streamProtocols } from '../limits.ts';
+import { smallStreamBytesMax } from '../limits.ts';
+import { streamProtocols } from '../names.ts';
 import type { TimeShare } from '../peers/time-share.ts';
 import { repairByteLists } from './byte-lists.ts';
 import { type FramePortions, framePortions, type PortionedMuxer } from './frame-portions.ts';

@@ -8,13 +8,13 @@ import { mark } from '../../../../protocol/assert.ts';
 import { awakeTimeout } from '../../../base/awake.ts';
 import {
   foundAddressCountMax,
-  type NetworkNames,
   namedPeerCountMax,
   searchMs,
   searchMsMax,
   searchPauseFactor,
   searchSoonMs,
 } from '../limits.ts';
+import type { NetworkNames } from '../names.ts';
 import { restrictToSearches, withoutDials } from '../patches/kademlia.ts';
 
 /** A peer that another peer reported. */

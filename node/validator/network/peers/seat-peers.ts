@@ -10,7 +10,7 @@ import { publicKeyBytes, signatureBytes } from '../../../../protocol/params.ts';
 import { withTimeout } from '../../../base/async.ts';
 import { awakeMs, awakeTimeout } from '../../../base/awake.ts';
 import type { Network } from '../../../base/interfaces.ts';
-import { seatRequest } from '../../tables/shelf/requests.ts';
+import { seatRequest } from '../../tables/page-store/requests.ts';
 import { targetOf } from '../requests/route.ts';
 
 /** Milliseconds: the answer timeout, and the delay before asking again after an answer or silence. */

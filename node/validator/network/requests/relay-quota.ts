@@ -7,7 +7,7 @@
  */
 import { blobBlockBytes } from '../../../../protocol/params.ts';
 import type { StreamProtocol } from '../../../base/interfaces.ts';
-import { askedPageCountMax, requestedPageCount } from '../../tables/shelf/requests.ts';
+import { askedPageCountMax, requestedPageCount } from '../../tables/page-store/requests.ts';
 import { isWitnessRequest } from '../../tables/trie/requests.ts';
 import { NetworkError } from '../error.ts';
 import { isBatchRequest } from '../fetch/blob-batch.ts';

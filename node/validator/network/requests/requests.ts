@@ -8,13 +8,13 @@ import type { StreamProtocol } from '../../../base/interfaces.ts';
 import { NetworkError } from '../error.ts';
 import {
   idleAskerMs,
-  type NetworkNames,
   outboundStreamCountMax,
   reasonBytesMax,
   requestBytesMax,
   responseBytesMax,
   waitingCountMax,
 } from '../limits.ts';
+import type { NetworkNames } from '../names.ts';
 import { setHeldBytes } from '../patches/socket-meter.ts';
 import { compressionSuffix, expand } from './compression.ts';
 import { lineOf } from './line.ts';

@@ -11,7 +11,6 @@ import {
   attestAnswerCountMax,
   idleAnswererMs,
   inboundStreamCountMax,
-  type NetworkNames,
   reasonBytesMax,
   requestBytesMax,
   requestReadMsMax,
@@ -19,9 +18,9 @@ import {
   responseBaseMs,
   responseBytesMax,
   responseBytesPerMsMin,
-  streamProtocols,
   unpacedBytesMax,
 } from '../limits.ts';
+import { type NetworkNames, streamProtocols } from '../names.ts';
 import { setHeldBytes } from '../patches/socket-meter.ts';
 import type { PeerBudgets } from '../peers/peer-budget.ts';
 import { type AnswerSlot, type AnswerSlots, answerSlots } from './answer-slots.ts';

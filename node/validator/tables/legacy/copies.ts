@@ -4,7 +4,7 @@ import { type Hex, hex } from '../../../../protocol/bytes.ts';
 import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
 import type { SurveyedTable } from '../keeping.ts';
-import { askedPageCountMax, encodePageRequest, readPageAnswer } from '../shelf/requests.ts';
+import { askedPageCountMax, encodePageRequest, readPageAnswer } from '../page-store/requests.ts';
 import { type ListedPage, shareOf } from './page-supply.ts';
 
 export type SeatCopies = {

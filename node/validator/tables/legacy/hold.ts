@@ -7,7 +7,7 @@ import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { TableSize } from '../../../../protocol/table/encoding/rounds.ts';
 import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
 import { type HoldRequest, isReplicated, replicatedBytesMax, type ShareParts } from '../keeping.ts';
-import { leaseName } from '../shelf/leases.ts';
+import { leaseName } from '../page-store/leases.ts';
 import { type ListedPage, type PageListing, type PageSupply, shareOf } from './page-supply.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have a page or a list. */
@@ -31,7 +31,7 @@ type HeldVersion = {
 
 /** Fetches and holds the seat's share of a version. */
 async function holdVersion(
-  { shelf, supply, keys }: PageParts,
+  { pageStore, supply, keys }: PageParts,
   { table, head, final, store, signal }: HoldRequest,
   size: TableSize,
 ): Promise<HeldVersion | 'unavailable' | 'false-size'> {
@@ -48,17 +48,17 @@ async function holdVersion(
   const own = keepsAll
     ? listing.pages
     : shareOf(table, tableHolders(head, rules), seat, listing.pages);
-  await shelf.pin(table, root, listing.bytes, { isHeld: true });
-  const lacking = shelf.lacking(table, own);
+  await pageStore.pin(table, root, listing.bytes, { isHeld: true });
+  const lacking = pageStore.lacking(table, own);
   const listedBytes = new Map(lacking.map(({ name, bytes }) => [name, bytes]));
   await supply.fetch({ table, adversary: head.adversary }, lacking, limits, (pages) => {
     const asListed = pages.filter(
       ({ cid, bytes }) => listedBytes.get(leaseName(cid)) === bytes.length,
     );
-    return shelf.put(table, asListed, { isHeld: true });
+    return pageStore.put(table, asListed, { isHeld: true });
   });
   const names = own.map(({ name }) => name);
-  const isWhole = await shelf.hold(table, names);
+  const isWhole = await pageStore.hold(table, names);
   if (isWhole) supply.setBases(table, own);
   return { all: listing.pages, own: [hex(root), ...names], isWhole };
 }
@@ -69,7 +69,7 @@ export async function holdPages(
   settled: Map<Hex, string>,
   request: HoldRequest,
 ): Promise<boolean> {
-  const { shelf, keys } = parts;
+  const { pageStore, keys } = parts;
   const { table, head, final, store } = request;
   const { chain, rules } = final;
   const name = hex(table);
@@ -84,11 +84,11 @@ export async function holdPages(
   // A group leaves held data behind, even if it changes nothing.
   const groupMs = run !== null && isGroup(run) ? run.timeMs : 0;
   const state = `${rules.epoch} ${head.transitions} ${groupMs} ${versions.map(({ root }) => hex(root))}`;
-  const isNeedless = !isSeat && shelf.bytes(table).held === 0;
+  const isNeedless = !isSeat && pageStore.bytes(table).held === 0;
   const own = new Set<Hex>();
   const all = new Set<Hex>();
   if (settled.get(name) === state || isNeedless) {
-    await shelf.settle(table, { ...needs, versions: isNeedless ? { own, all } : null });
+    await pageStore.settle(table, { ...needs, versions: isNeedless ? { own, all } : null });
     return true;
   }
   settled.delete(name);
@@ -106,9 +106,9 @@ export async function holdPages(
     for (const page of held.all) all.add(page.name);
     if (size === next && held.isWhole && isSeat) request.confirm(size.root, rules.seatSet);
   }
-  await shelf.settle(table, { ...needs, versions: isKnown ? { own, all } : null });
+  await pageStore.settle(table, { ...needs, versions: isKnown ? { own, all } : null });
   // A former seat has pinned the list again. If its pages are gone, the retry releases the list.
-  if (!isSeat && shelf.bytes(table).held === 0) return false;
+  if (!isSeat && pageStore.bytes(table).held === 0) return false;
   if (isWhole) settled.set(name, state);
   return isWhole;
 }

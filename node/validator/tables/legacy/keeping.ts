@@ -1,5 +1,5 @@
 /**
- * Keeps the tables of format 1, whose root names a list of pages. The pages are on the shelf.
+ * Keeps the tables of format 1, whose root names a list of pages. The pages are in the page store.
  *
  * - `page-supply.ts` gets lists and pages, and `read-ahead.ts` batches the reads of a step.
  * - `hold.ts` stores the seat's share of each version.
@@ -36,8 +36,8 @@ import {
 } from '../keeping.ts';
 import { rotated } from '../maintenance.ts';
 import type { NodeTables, OfferedPage } from '../node-tables.ts';
-import { askedPageCountMax } from '../shelf/requests.ts';
-import { retiredMs } from '../shelf/shelf.ts';
+import { retiredMs } from '../page-store/page-store.ts';
+import { askedPageCountMax } from '../page-store/requests.ts';
 import { emptyBlobCid, type FetchTimeouts, type HeldTable, readTimeoutMs } from '../supply.ts';
 import { classifyPages, surveyCopies } from './copies.ts';
 import { fetchTimeoutMs, holdPages, type PageParts } from './hold.ts';
@@ -59,10 +59,10 @@ export type PageKeepingParts = PageParts & {
 export type PageKeeping = FormatKeeping & Pick<NodeTables, 'readPage' | 'offer'>;
 
 export function pageKeeping(parts: PageKeepingParts): PageKeeping {
-  const { shelf, supply, final } = parts;
+  const { pageStore, supply, final } = parts;
   const settled = new Map<Hex, string>();
   return {
-    has: (table) => shelf.bytes(table).held > 0,
+    has: (table) => pageStore.bytes(table).held > 0,
     hold: (request) => holdPages(parts, settled, request),
     doubt: (table) => void settled.delete(hex(table)),
     drop: async (table) => void settled.delete(hex(table)),
@@ -128,21 +128,21 @@ function pagedLaneReader(
 }
 
 async function scrubPages(
-  { shelf, supply }: PageParts,
+  { pageStore, supply }: PageParts,
   { table, head, signal }: KeptTable,
 ): Promise<void> {
   await supply.blob(head.root, listBlobBytesMax, { signal, fetchTimeoutMs });
-  const held = rotated(shelf.held(table));
+  const held = rotated(pageStore.held(table));
   for (let at = 0; at < held.length; at += scrubPace.pageCount) {
     const cids = held.slice(at, at + scrubPace.pageCount).map(({ name }) => unhex(name)!);
-    const pages = await shelf.read(table, cids);
+    const pages = await pageStore.read(table, cids);
     const bytes = pages.reduce((sum, page) => sum + (page?.length ?? 0), 0);
     await wait(bytes / scrubPace.bytesPerMs, signal);
   }
 }
 
 async function countPages(
-  { shelf, supply, final, released }: PageKeepingParts,
+  { pageStore, supply, final, released }: PageKeepingParts,
   { table, head, ask, signal }: SurveyedTable,
   census: PageCensus,
 ): Promise<void> {
@@ -153,7 +153,7 @@ async function countPages(
     return;
   }
   const leaving = new Set(
-    shelf.held(table).flatMap(({ name, leftEpoch }) => (leftEpoch === null ? [] : name)),
+    pageStore.held(table).flatMap(({ name, leftEpoch }) => (leftEpoch === null ? [] : name)),
   );
   census.handingOver += leaving.size;
   for (let at = 0; at < listing.pages.length; at += askedPageCountMax.presence) {
@@ -168,7 +168,7 @@ async function countPages(
     // If the seats have changed meanwhile, the answers may have come from former holders.
     if (safe !== undefined && sameBytes(rules.seatSet, final().rules.seatSet)) {
       const names = safe.map(({ name }) => name);
-      await shelf.release(table, names, final().chain.header.timeMs);
+      await pageStore.release(table, names, final().chain.header.timeMs);
       census.handingOver -= names.length;
       released(table);
     }
@@ -182,7 +182,7 @@ async function countPages(
  * @see spec/protocol/storage.md B32
  */
 export async function restorePage(
-  { shelf, supply, blobs, final }: PageKeepingParts,
+  { pageStore, supply, blobs, final }: PageKeepingParts,
   of: HeldTable,
   offered: OfferedPage,
   signal: AbortSignal,
@@ -194,14 +194,14 @@ export async function restorePage(
     if ((await supply.blob(cid, listBlobBytesMax, limits)) !== null) return 'available';
     if ((await runInSlices(readListStretches(cid, bytes), signal)) === null) return 'lost';
     const untilMs = final().chain.header.timeMs + retiredMs;
-    await shelf.pin(of.table, cid, bytes.length, { untilMs });
+    await pageStore.pin(of.table, cid, bytes.length, { untilMs });
     await blobs.putAs(cid, bytes);
     return 'restored';
   }
   const [page] = await supply.pages(of, [offered], limits);
   if (page !== null) return 'available';
   if (!sameBytes(blobCid(bytes), cid)) return 'lost';
-  await shelf.put(of.table, [offered], { isHeld: true });
-  await shelf.hold(of.table, [hex(cid)]);
+  await pageStore.put(of.table, [offered], { isHeld: true });
+  await pageStore.hold(of.table, [hex(cid)]);
   return 'restored';
 }

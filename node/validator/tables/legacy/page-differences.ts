@@ -7,8 +7,8 @@
 import { crc32 } from 'node:zlib';
 import { mark } from '../../../../protocol/assert.ts';
 import type { Hex } from '../../../../protocol/bytes.ts';
-import type { PageDisk } from '../shelf/disk.ts';
-import type { PageDifference } from '../shelf/leases.ts';
+import type { PageDisk } from '../page-store/disk.ts';
+import type { PageDifference } from '../page-store/leases.ts';
 import { isDeltaOf, pageDelta } from './page-delta.ts';
 
 /** The largest difference, as a share of its page. Near this value, the fewest bytes are written. */

@@ -8,8 +8,8 @@ import { bucketOf } from '../../../../protocol/table/holders.ts';
 import { emptyTableList, pageCodec } from '../../../../protocol/table/legacy/page.ts';
 import { runInSlices } from '../../../base/async.ts';
 import { firstIndex } from '../../../base/sorted-set.ts';
-import { leaseName } from '../shelf/leases.ts';
-import type { PageBases } from '../shelf/requests.ts';
+import { leaseName } from '../page-store/leases.ts';
+import type { PageBases } from '../page-store/requests.ts';
 import {
   type FetchTimeouts,
   type TableSupply,
@@ -39,7 +39,7 @@ export type PageListing = {
 };
 
 export function pageSupply(parts: TableSupplyParts): PageSupply {
-  const { shelf, blobs } = parts;
+  const { pageStore, blobs } = parts;
   const lists = recent<PageListing>(listCountMax);
   const bases = recent<readonly TablePage[]>(baseTableCountMax);
 
@@ -49,7 +49,7 @@ export function pageSupply(parts: TableSupplyParts): PageSupply {
   ): Promise<PageBases> => {
     const held = bases.get(hex(table)) ?? [];
     const cids = wanted.map(({ prefix }) => (prefix === null ? null : baseOf(held, prefix)));
-    const found = await shelf.read(
+    const found = await pageStore.read(
       table,
       cids.filter((cid) => cid !== null),
     );

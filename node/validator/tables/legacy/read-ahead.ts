@@ -2,8 +2,8 @@
 import type { Hex } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { roundPartCodec } from '../../../../protocol/table/legacy/rounds.ts';
-import { leaseName } from '../shelf/leases.ts';
-import { askedPageCountMax } from '../shelf/requests.ts';
+import { leaseName } from '../page-store/leases.ts';
+import { askedPageCountMax } from '../page-store/requests.ts';
 import type { PageReader, WantedPage } from '../supply.ts';
 
 /** The maximum number of pages to read ahead, which is 16 MiB if all are full. */

@@ -17,7 +17,7 @@ import {
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
 import { viewOfWitness } from '../../../../protocol/table/trie/witness.ts';
 import { turns } from '../../../base/async.ts';
-import { askedPageCountMax } from '../shelf/requests.ts';
+import { askedPageCountMax } from '../page-store/requests.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
 import { relocateVersion, VersionDraft } from './draft.ts';
 import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';

@@ -95,7 +95,7 @@ async function survey(parts: SurveyParts, table: Uint8Array, ask: AskSeat) {
 
 /** Returns whether this node then keeps nothing but its share. @see spec/protocol/storage.md B42 */
 async function release(parts: SurveyParts, table: Uint8Array): Promise<boolean> {
-  const { store, shelf, keys, final } = parts;
+  const { store, pageStore, keys, final } = parts;
   if (formatOf(headIn(final(), table)) !== 2) return true;
   await store.flush(table, final().chain.header.timeMs);
   const { view, buckets, leaving, versions } = await survey(parts, table, parts.ask);
@@ -113,7 +113,7 @@ async function release(parts: SurveyParts, table: Uint8Array): Promise<boolean> 
     const { timeMs } = chain.header;
     const runMs = stateOf(view).run(table).get()?.timeMs ?? timeMs + 1;
     const nothing = { own: new Set<Hex>(), all: new Set<Hex>() };
-    await shelf.settle(table, { versions: nothing, runMs, timeMs, epoch: rules.epoch });
+    await pageStore.settle(table, { versions: nothing, runMs, timeMs, epoch: rules.epoch });
   }
   const isDone = isSafe && leaving.every((bucket) => versions.copies[bucket] === null);
   if (isDone && seatIndex(rules.seats, keys) === null) await store.drop(table);

@@ -65,7 +65,7 @@ export async function openTries(parts: NodeTriesParts): Promise<NodeTries> {
 }
 
 function trieKeeping(
-  { shelf, supply, keys, final }: ShareParts,
+  { pageStore, supply, keys, final }: ShareParts,
   store: TrieStore,
   keeper: TrieKeeper,
   surveyor: TrieSurveyor,
@@ -84,7 +84,7 @@ function trieKeeping(
     hold: async (request) => {
       const { table, head } = request;
       const isSeat = seatIndex(request.final.rules.seats, keys) !== null;
-      if (!isSeat && !store.has(table) && !shelf.hasAny(table)) return true;
+      if (!isSeat && !store.has(table) && !pageStore.hasAny(table)) return true;
       surveyor.look(table);
       await keeper.hold(table, head);
       await holdNext(request);

@@ -4,7 +4,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { retentionText } from '../../../../node/api-schema/table-views.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { retentionOf } from '../../../../node/validator/api/table-pages.ts';
-import { openTableShelf, retiredMs } from '../../../../node/validator/tables/shelf/shelf.ts';
+import {
+  openPageStore,
+  retiredMs,
+} from '../../../../node/validator/tables/page-store/page-store.ts';
 import { type TableStore, transitionCountMax } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 
@@ -25,22 +28,24 @@ test.each([
     const directory = temporaryFolder('retention');
     const ignore = () => undefined;
     const blobs = { claim: ignore, release: ignore };
-    const shelf = await openTableShelf({ directory, blobs, ...limits, damaged: ignore });
-    onTestFinished(() => shelf.close().then(() => removeTemporaryFolder(directory)));
+    const pageStore = await openPageStore({ directory, blobs, ...limits, damaged: ignore });
+    onTestFinished(() => pageStore.close().then(() => removeTemporaryFolder(directory)));
     const held = { cid: blobCid(table), bytes: table };
-    await shelf.put(table, [held], { isHeld: true });
+    await pageStore.put(table, [held], { isHeld: true });
     const noted: number[] = [];
     for (const timeMs of [1, 2, 3, 4]) {
       const bytes = Uint8Array.of(timeMs);
-      await shelf.put(table, [{ cid: blobCid(bytes), bytes }], { untilMs: timeMs + retiredMs });
-      await shelf.expire(timeMs);
-      noted.push(shelf.eviction(table)?.timeMs ?? 0);
+      await pageStore.put(table, [{ cid: blobCid(bytes), bytes }], { untilMs: timeMs + retiredMs });
+      await pageStore.expire(timeMs);
+      noted.push(pageStore.eviction(table)?.timeMs ?? 0);
     }
-    const kept = [1, 2, 3, 4].filter((timeMs) => shelf.has(table, blobCid(Uint8Array.of(timeMs))));
-    expect([kept, shelf.has(table, held.cid)]).toEqual([[3, 4], true]);
-    await shelf.expire(2 * retiredMs);
-    expect([...noted, shelf.eviction(table)?.timeMs]).toEqual([0, 0, 1, 2, 2]);
-    const retention = retentionOf(storeAfter(0), table, 100, shelf.eviction(table));
+    const kept = [1, 2, 3, 4].filter((timeMs) =>
+      pageStore.has(table, blobCid(Uint8Array.of(timeMs))),
+    );
+    expect([kept, pageStore.has(table, held.cid)]).toEqual([[3, 4], true]);
+    await pageStore.expire(2 * retiredMs);
+    expect([...noted, pageStore.eviction(table)?.timeMs]).toEqual([0, 0, 1, 2, 2]);
+    const retention = retentionOf(storeAfter(0), table, 100, pageStore.eviction(table));
     expect(retention).toEqual({ sinceMs: 2, limit: 'space', pageCountMax });
     expect(retentionText(retention!, 100)).toContain(reason);
   },

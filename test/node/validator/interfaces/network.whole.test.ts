@@ -2,7 +2,7 @@
 // Method: run one suite against both. libp2p uses real sockets on loopback.
 import { hash } from 'node:crypto';
 import type { Network } from '../../../../node/base/interfaces.ts';
-import { topics } from '../../../../node/validator/network/limits.ts';
+import { topics } from '../../../../node/validator/network/names.ts';
 import {
   createLibp2pNetwork,
   type Libp2pNetwork,

@@ -11,9 +11,9 @@ import { createHost, type Host } from '../../../../node/validator/network/libp2p
 import {
   foundMsMax,
   foundPeerCountMax,
-  networkNames,
   wantedPeerCountMax,
 } from '../../../../node/validator/network/limits.ts';
+import { networkNames } from '../../../../node/validator/network/names.ts';
 import { stopHost } from '../../../../node/validator/network/patches/host-internals.ts';
 import {
   addressBook,

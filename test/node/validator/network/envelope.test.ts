@@ -9,12 +9,11 @@ import {
   wrapMessage,
 } from '../../../../node/validator/network/gossip/gossip.ts';
 import {
-  networkNames,
   repeatCountMax,
   repeatHoldMs,
   repeatMs,
-  topics,
 } from '../../../../node/validator/network/limits.ts';
+import { networkNames, topics } from '../../../../node/validator/network/names.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
 import { gossipBytesMax } from '../../../../protocol/params.ts';

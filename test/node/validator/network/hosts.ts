@@ -15,7 +15,7 @@ import { afterEach } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
 import type { HostParts } from '../../../../node/validator/network/libp2p-host.ts';
 import type { NetworkEvent } from '../../../../node/validator/network/limits.ts';
-import { networkNames, topics } from '../../../../node/validator/network/limits.ts';
+import { networkNames, topics } from '../../../../node/validator/network/names.ts';
 import {
   createLibp2pNetwork,
   type Libp2pNetwork,

@@ -16,8 +16,8 @@ import {
   repeatMs,
   requestBytesMax,
   responseBytesMax,
-  topics,
 } from '../../../../node/validator/network/limits.ts';
+import { topics } from '../../../../node/validator/network/names.ts';
 import { freePort } from '../../../../node/validator/operator/dev-network.ts';
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { sha256 } from '../../../../protocol/crypto/hash.ts';
@@ -43,7 +43,10 @@ const judgeLines = [
   ['W42', 'test/node/validator/network/gossip-certificates.test.ts'],
   ...['W48', 'W49'].map((line) => [line, 'test/node/validator/network/blob-batch.test.ts']),
   ...[56, 57, 58, 59, 60, 61].map((line) => [`W${line}`, 'test/node/object-store/']),
-  ...['W73', 'W74', 'W75'].map((line) => [line, 'test/node/validator/tables/shelf/pages.test.ts']),
+  ...['W73', 'W74', 'W75'].map((line) => [
+    line,
+    'test/node/validator/tables/page-store/pages.test.ts',
+  ]),
   ...[96, 97, 98].map((line) => [`W${line}`, 'test/node/validator/network/name-exchange.test.ts']),
   ['W99', 'test/node/verifier/name-review.test.ts'],
   ...[100, 101, 102, 103, 104, 105].map((line) => [

@@ -8,7 +8,7 @@ import { answerBlob, fetchBlob } from '../../../../node/validator/network/fetch/
 import { withRelays } from '../../../../node/validator/network/requests/relay.ts';
 import { isRoute } from '../../../../node/validator/network/requests/route.ts';
 import { collectReports, signReport } from '../../../../node/validator/network/vote-reports.ts';
-import { encodePageRequest } from '../../../../node/validator/tables/shelf/requests.ts';
+import { encodePageRequest } from '../../../../node/validator/tables/page-store/requests.ts';
 import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
 import type { Digest } from '../../../../protocol/crypto/hash.ts';
 import { accept } from '../../../../protocol/errors.ts';

@@ -16,7 +16,7 @@ import {
 import { targetOf } from '../../../../node/validator/network/requests/route.ts';
 import { nodeOutputs } from '../../../../node/validator/runtime/outputs.ts';
 import { outputTag } from '../../../../node/validator/storage/blobs/kept-outputs.ts';
-import { seatRequest } from '../../../../node/validator/tables/shelf/requests.ts';
+import { seatRequest } from '../../../../node/validator/tables/page-store/requests.ts';
 import { publicSeat } from '../../../../protocol/account/seat.ts';
 import { concatBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';

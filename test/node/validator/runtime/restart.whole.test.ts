@@ -36,7 +36,7 @@ reachEveryLine('storage', {
   B23: 'test/integration/tables/table-seats.whole.test.ts',
   B24: 'test/integration/tables/table-seats.whole.test.ts',
   B26: 'test/node/validator/tables/batch-gate.test.ts',
-  B25: 'test/node/validator/tables/shelf/pages.test.ts',
+  B25: 'test/node/validator/tables/page-store/pages.test.ts',
   B30: 'test/node/validator/tables/maintenance.test.ts',
   B31: 'test/node/validator/tables/maintenance.test.ts',
   B32: 'test/node/validator/tables/maintenance.test.ts',
@@ -44,10 +44,10 @@ reachEveryLine('storage', {
   B34: 'test/node/validator/storage/sweep.test.ts',
   B36: 'test/integration/tables/table-seats.whole.test.ts',
   B35: 'test/node/validator/storage/sweep.test.ts',
-  B27: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
-  B28: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
-  B37: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
-  B38: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
+  B27: 'test/node/validator/tables/page-store/page-store.whole.test.ts',
+  B28: 'test/node/validator/tables/page-store/page-store.whole.test.ts',
+  B37: 'test/node/validator/tables/page-store/page-store.whole.test.ts',
+  B38: 'test/node/validator/tables/page-store/page-store.whole.test.ts',
   B39: 'test/node/validator/tables/journal/journal.test.ts',
   B42: 'test/node/validator/tables/trie/trie.whole.test.ts',
   B43: 'test/node/validator/tables/trie/trie.whole.test.ts',
@@ -57,7 +57,7 @@ reachEveryLine('storage', {
   B46: 'test/node/validator/tables/stored-transactions.whole.test.ts',
   B47: 'test/node/validator/storage/implied-certificates.test.ts',
   B48: 'test/node/validator/storage/table-jobs.test.ts',
-  B29: 'test/node/validator/tables/shelf/shelf.whole.test.ts',
+  B29: 'test/node/validator/tables/page-store/page-store.whole.test.ts',
 });
 
 const seats = [0, 1, 2, 3];

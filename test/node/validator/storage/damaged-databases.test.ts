@@ -9,7 +9,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/te
 import { DisposableDatabase } from '../../../../node/validator/storage/disposable-database.ts';
 import { openLevelStore } from '../../../../node/validator/storage/level.ts';
 import { openTableJournal } from '../../../../node/validator/tables/journal/journal.ts';
-import { openTableShelf } from '../../../../node/validator/tables/shelf/shelf.ts';
+import { openPageStore } from '../../../../node/validator/tables/page-store/page-store.ts';
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { hash, uint64 } from '../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
@@ -126,8 +126,8 @@ test.each(failures)(
       discarded,
     };
     const pages = [1, 2].map(uint64).map((bytes) => ({ cid: blobCid(bytes), bytes }));
-    const shelf = await openTableShelf(options);
-    const put = (at: number) => shelf.put(network, [pages[at]!], { isHeld: true });
+    const pageStore = await openPageStore(options);
+    const put = (at: number) => pageStore.put(network, [pages[at]!], { isHeld: true });
     await put(0);
     failOnce('batch', code, message);
     expect(
@@ -136,8 +136,8 @@ test.each(failures)(
         (error) => error.code,
       ),
     ).toBe(expected);
-    await shelf.close();
-    const reopened = await openTableShelf(options);
+    await pageStore.close();
+    const reopened = await openPageStore(options);
     const found = await reopened
       .read(
         network,

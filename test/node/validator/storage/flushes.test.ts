@@ -10,7 +10,7 @@ import { systemError } from '../../../../node/base/system-error.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { findingsOf } from '../../../../node/validator/operator/health-checks.ts';
 import { openFolder } from '../../../../node/validator/storage/blobs/blob-files.ts';
-import { openTableShelf } from '../../../../node/validator/tables/shelf/shelf.ts';
+import { openPageStore } from '../../../../node/validator/tables/page-store/page-store.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
 import { hiddenWorld } from '../../../support/ledger/world.ts';
@@ -39,12 +39,17 @@ const stores = {
   },
   pages: async (directory: string) => {
     const blobs = { claim: () => {}, release: () => {} } as never;
-    const shelf = await openTableShelf({ directory, blobs, retiredBytesMax: 0, damaged: () => {} });
+    const pageStore = await openPageStore({
+      directory,
+      blobs,
+      retiredBytesMax: 0,
+      damaged: () => {},
+    });
     const write = async () => {
-      await shelf.put(loneTable, [{ cid, bytes }], { isHeld: true });
-      return shelf.hold(loneTable, [hex(cid)]);
+      await pageStore.put(loneTable, [{ cid, bytes }], { isHeld: true });
+      return pageStore.hold(loneTable, [hex(cid)]);
     };
-    return { write, close: shelf.close };
+    return { write, close: pageStore.close };
   },
   blobs: async (directory: string) => {
     const folder = await openFolder(directory);

@@ -18,7 +18,7 @@ import { ClassicLevel } from 'classic-level';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { Store } from '../../../../node/base/interfaces.ts';
 import { openLevelStore } from '../../../../node/validator/storage/level.ts';
-import { PageLeases } from '../../../../node/validator/tables/shelf/leases.ts';
+import { PageLeases } from '../../../../node/validator/tables/page-store/leases.ts';
 import { put } from '../interfaces/store.ts';
 
 const network = new Uint8Array(32).fill(7);

@@ -12,7 +12,7 @@ import type {
   ListedPage,
   PageSupply,
 } from '../../../../node/validator/tables/legacy/page-supply.ts';
-import type { NamedPage } from '../../../../node/validator/tables/shelf/shelf.ts';
+import type { NamedPage } from '../../../../node/validator/tables/page-store/page-store.ts';
 import { openTables } from '../../../../node/validator/tables/tables.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
@@ -83,17 +83,17 @@ test('a start or a change of seats reads each table a few times; an idle epoch r
     expect(all).toBeGreaterThan(count);
     expect(all).toBeLessThan(5 * count);
   }
-  const listed = [...tables.face.addresses('')];
+  const listed = [...tables.queries.addresses('')];
   expect(listed).toEqual(
-    tables.face
+    tables.queries
       .list()
       .map(({ address }) => hex(address))
       .sort(),
   );
-  expect([...tables.face.addresses(listed[298]!, hex(world.address(0)))]).toEqual(
+  expect([...tables.queries.addresses(listed[298]!, hex(world.address(0)))]).toEqual(
     listed.slice(298),
   );
-  expect([...tables.face.addresses('', hex(world.address(1)))]).toEqual([]);
+  expect([...tables.queries.addresses('', hex(world.address(1)))]).toEqual([]);
 });
 
 type Forgery = { readonly listed?: Partial<ListedPage>; readonly extraBytes?: number };
@@ -123,7 +123,7 @@ test.each<[string, Forgery, number]>([
     let confirmations = 0;
     const seat = tableHolders(world.head(table), world.rules)[bucketOf(table, page!.prefix)]![0]!;
     const parts = {
-      shelf: {
+      pageStore: {
         pin: async () => {},
         lacking: (_table: Uint8Array, pages: readonly ListedPage[]) => pages,
         put: async (_table: Uint8Array, pages: readonly NamedPage[]) => stored.push(...pages),

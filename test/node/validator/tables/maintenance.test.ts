@@ -11,8 +11,8 @@ import {
   scrubTable,
   takeCensus,
 } from '../../../../node/validator/tables/maintenance.ts';
-import { answerTableRequest } from '../../../../node/validator/tables/shelf/requests.ts';
-import { openTableShelf } from '../../../../node/validator/tables/shelf/shelf.ts';
+import { openPageStore } from '../../../../node/validator/tables/page-store/page-store.ts';
+import { answerTableRequest } from '../../../../node/validator/tables/page-store/requests.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
@@ -32,20 +32,20 @@ const holders = tableHolders(world.head(table), world.rules)[bucketOf(table, '')
 async function formerHolder(roles: readonly string[] = []) {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-maintenance-'));
   const damaged: Uint8Array[] = [];
-  const shelf = await openTableShelf({
+  const pageStore = await openPageStore({
     directory,
     blobs: { claim: () => {}, release: () => {} },
     retiredBytesMax: 0,
     damaged: (address) => damaged.push(address),
   });
-  onTestFinished(() => shelf.close().then(() => rmSync(directory, { recursive: true })));
-  await shelf.put(table, [page], { isHeld: true });
+  onTestFinished(() => pageStore.close().then(() => rmSync(directory, { recursive: true })));
+  await pageStore.put(table, [page], { isHeld: true });
   const versions = { own: new Set([]), all: new Set([page.name]) };
-  await shelf.settle(table, { versions, runMs: 0, epoch: 0, timeMs: 0 });
+  await pageStore.settle(table, { versions, runMs: 0, epoch: 0, timeMs: 0 });
   let { rules } = world;
   const final = () => ({ chain: world.tip, rules });
   const supply = { blob: async () => null, list: async () => ({ pages: [page] }) };
-  const pages = pageKeeping({ shelf, supply, final, released: () => {} } as never);
+  const pages = pageKeeping({ pageStore, supply, final, released: () => {} } as never);
   const parts: MaintenanceParts = {
     keepings: { 1: pages, 2: { has: () => false } as never },
     index: { list: () => [{ ...world.head(table), address: table }], store: () => world.store },
@@ -65,7 +65,7 @@ async function formerHolder(roles: readonly string[] = []) {
     failed: (reason) => expect.unreachable(`${reason}`),
     signal: new AbortController().signal,
   };
-  return { parts, shelf, damaged, directory };
+  return { parts, pageStore, damaged, directory };
 }
 
 test.each([
@@ -76,19 +76,19 @@ test.each([
   ['has has leaves', 0, 0, 1],
   ['lacks silent lacks', 1, 1, 1],
 ])('the census with the holders: %s', async (roles, underreplicated, unavailable, handingOver) => {
-  const { parts, shelf } = await formerHolder(roles.split(' '));
+  const { parts, pageStore } = await formerHolder(roles.split(' '));
   expect(await takeCensus(parts)).toEqual({ underreplicated, unavailable, handingOver });
-  await shelf.expire(0);
-  expect(shelf.has(table, page.cid)).toBe(handingOver === 1);
+  await pageStore.expire(0);
+  expect(pageStore.has(table, page.cid)).toBe(handingOver === 1);
 });
 
 test('the scrub keeps an intact page and reports a damaged one', async () => {
-  const { parts, shelf, damaged, directory } = await formerHolder();
+  const { parts, pageStore, damaged, directory } = await formerHolder();
   await scrubTable(parts, table);
   writeFileSync(join(directory, 'pages/0000000001.pages'), '["a",2]\n');
-  expect([damaged, shelf.has(table, page.cid)]).toEqual([[], true]);
+  expect([damaged, pageStore.has(table, page.cid)]).toEqual([[], true]);
   await scrubTable(parts, table);
-  expect([damaged, shelf.has(table, page.cid)]).toEqual([[table], false]);
+  expect([damaged, pageStore.has(table, page.cid)]).toEqual([[table], false]);
 });
 
 test.each([
@@ -96,10 +96,10 @@ test.each([
   ['available', bytes, bytes],
   ['lost', null, utf8('["a",2]\n')],
 ])('an offered page is stored only if it is lost and genuine: %s', async (state, atPeers, sent) => {
-  const { parts, shelf } = await formerHolder();
-  await shelf.drop(table);
-  const node = { ...parts, shelf, supply: { pages: async () => [atPeers] } } as never;
+  const { parts, pageStore } = await formerHolder();
+  await pageStore.drop(table);
+  const node = { ...parts, pageStore, supply: { pages: async () => [atPeers] } } as never;
   const offered = { ...page, bytes: sent };
   expect(await restorePage(node, { table, adversary: 'max' }, offered, parts.signal)).toBe(state);
-  expect(shelf.has(table, page.cid)).toBe(state === 'restored');
+  expect(pageStore.has(table, page.cid)).toBe(state === 'restored');
 });

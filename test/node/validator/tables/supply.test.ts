@@ -1,8 +1,8 @@
 // Goal: a prefetch saves the later request for a page, and one that fails or hangs delays no reader.
-// Method: a supply with an empty shelf, whose peers are a function that counts its requests.
+// Method: a supply with an empty page store, whose peers are a function that counts its requests.
 import { expect, test } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
-import type { PageFetcher } from '../../../../node/validator/tables/shelf/fetch.ts';
+import type { PageFetcher } from '../../../../node/validator/tables/page-store/fetch.ts';
 import { type TableSupplyParts, tableSupply } from '../../../../node/validator/tables/supply.ts';
 import { sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
@@ -24,13 +24,13 @@ test.each<[string, PageFetcher, number]>([
   ['hangs', () => new Promise(() => {}), 3],
 ])('two pages are read after a prefetch that %s', async (_, first, expectedCount) => {
   let count = 0;
-  const shelf = {
+  const pageStore = {
     has: () => false,
     read: async (_: unknown, asked: unknown[]) => asked.map(() => null),
   };
   const fetchPages: PageFetcher = (fetch) => (count++ === 0 ? first : answer)(fetch);
   const supply = tableSupply({
-    shelf,
+    pageStore,
     fetchPages,
     rules: () => rules,
   } as unknown as TableSupplyParts);
@@ -48,7 +48,7 @@ test('a node that catches up has few prefetches at once, and starts more when th
   const fetchPages: PageFetcher = ({ cids: asked }) =>
     new Promise((resolve) => answers.push(() => resolve(asked.map(() => null))));
   const supply = tableSupply({
-    shelf: { has: () => false },
+    pageStore: { has: () => false },
     fetchPages,
     rules: () => rules,
   } as unknown as TableSupplyParts);

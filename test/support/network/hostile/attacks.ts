@@ -14,10 +14,10 @@ import {
   gossipFrameBytesMax,
   heldBytesMax,
   requestBytesMax,
-  streamProtocols,
   tickBytes,
 } from '../../../../node/validator/network/limits.ts';
-import { seatRequest } from '../../../../node/validator/tables/shelf/requests.ts';
+import { streamProtocols } from '../../../../node/validator/network/names.ts';
+import { seatRequest } from '../../../../node/validator/tables/page-store/requests.ts';
 import type { Cid } from '../../../../protocol/merkle/blob.ts';
 import { directCodec } from '../../../../protocol/replica/routes.ts';
 import { syncRequestCodec } from '../../../../protocol/replica/wire.ts';

@@ -6,14 +6,13 @@ import { generateKeyPairFromSeed, publicKeyToProtobuf } from '@libp2p/crypto/key
 import type { PrivateKey } from '@libp2p/interface';
 import { multiaddr } from '@multiformats/multiaddr';
 import type { Topic } from '../../../../node/base/interfaces.ts';
+import { responseBytesMax, tickBytes } from '../../../../node/validator/network/limits.ts';
 import {
   type NetworkNames,
   networkNames,
-  responseBytesMax,
   streamProtocols,
-  tickBytes,
   topics,
-} from '../../../../node/validator/network/limits.ts';
+} from '../../../../node/validator/network/names.ts';
 import { type Chance, chance } from '../../../simulation/random.ts';
 import {
   type Channel,

@@ -18,7 +18,7 @@ import { type Hex, hex } from '../../../../../protocol/bytes.ts';
 import { turns } from '../../../../base/async.ts';
 import { limitKernelCache } from '../../../../sandbox/trie/kernel.ts';
 import { disposableFailure, StorageError } from '../../../storage/error.ts';
-import { type Eviction, retiredMs } from '../../shelf/shelf.ts';
+import { type Eviction, retiredMs } from '../../page-store/page-store.ts';
 import { OpenFiles, Segments } from './segments.ts';
 import { TrieVersions } from './versions.ts';
 

@@ -9,12 +9,12 @@ import {
   isDeltaOf,
   pageDelta,
 } from '../../../../../node/validator/tables/legacy/page-delta.ts';
-import { pageFetcher } from '../../../../../node/validator/tables/shelf/fetch.ts';
+import { pageFetcher } from '../../../../../node/validator/tables/page-store/fetch.ts';
 import {
   answerTableRequest,
   encodeDeltaRequest,
   readDeltaAnswer,
-} from '../../../../../node/validator/tables/shelf/requests.ts';
+} from '../../../../../node/validator/tables/page-store/requests.ts';
 import { sameBytes, utf8 } from '../../../../../protocol/bytes.ts';
 import { zeroDigest as table } from '../../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../../protocol/merkle/blob.ts';

@@ -51,7 +51,7 @@ test.each([
   const surveyor = startTrieSurveyor({
     store: { flush: async () => {} },
     keeper: { versionsOf: async () => versions, share: () => [] },
-    shelf: { settle },
+    pageStore: { settle },
     keys: world.keys.seat(0),
     final: () => ({ chain: { ...world.tip, map }, rules }),
     ask,

@@ -6,7 +6,7 @@ import { cpSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
-import { retiredMs } from '../../../../../node/validator/tables/shelf/shelf.ts';
+import { retiredMs } from '../../../../../node/validator/tables/page-store/page-store.ts';
 import { idleMs } from '../../../../../node/validator/tables/trie/store/versions.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';

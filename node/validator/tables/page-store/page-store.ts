@@ -1,5 +1,5 @@
 /**
- * The *shelf* stores the small blobs of all tables, called *pages*: patches, lists of changes, logs, the parts
+ * The *page store* has the small blobs of all tables, called *pages*: patches, lists of changes, logs, the parts
  * of rounds, and the rows of format 1. Each page or blob has a *lease* that says how long it is kept.
  *
  * Pages are in append-only files (`files.ts`), and leases in their own database (`leases.ts`).
@@ -61,7 +61,7 @@ export type Eviction = {
   readonly pageCountMax?: number;
 };
 
-export type TableShelf = {
+export type PageStore = {
   readonly has: (table: Uint8Array, cid: Uint8Array) => boolean;
   /** Whether any lease of a table has yet to be settled. */
   readonly hasAny: (table: Uint8Array) => boolean;
@@ -106,7 +106,7 @@ export type TableShelf = {
   readonly close: () => Promise<void>;
 };
 
-export type TableShelfOptions = {
+export type PageStoreOptions = {
   /** Created when the first lease is written. */
   readonly directory: string;
   readonly blobs: Pick<Blobs, 'claim' | 'release'>;
@@ -125,10 +125,10 @@ export type TableShelfOptions = {
 };
 
 /** @throws StorageError STORE_FAILED or STORE_NO_SPACE */
-export async function openTableShelf(
-  options: TableShelfOptions,
+export async function openPageStore(
+  options: PageStoreOptions,
   fileBytes: number = pageFileBytes,
-): Promise<TableShelf> {
+): Promise<PageStore> {
   const { disk, inTurn, remove, collect, close } = await openPageDisk(options, fileBytes);
   const { files, leases } = disk;
   const writer = pageWriter(disk, options);
@@ -252,14 +252,14 @@ export async function openTableShelf(
   };
 }
 
-function storeFailure({ directory }: TableShelfOptions, action: 'open' | 'read' | 'write') {
+function storeFailure({ directory }: PageStoreOptions, action: 'open' | 'read' | 'write') {
   return (cause: unknown): never => {
     throw disposableFailure(directory, action, cause);
   };
 }
 
 /** Opens the files and the leases, and serializes all changes to them. */
-async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
+async function openPageDisk(options: PageStoreOptions, fileBytes: number) {
   const files = new PageFiles(join(options.directory, 'pages'), fileBytes);
   const leases = new PageLeases(options.directory, options.blobs, options.discarded);
   const disk: PageDisk = { files, leases, fileBytes };
@@ -319,7 +319,7 @@ async function openPageDisk(options: TableShelfOptions, fileBytes: number) {
 }
 
 /** Appends pages, and remembers the last full copy of each, by table and prefix. */
-function pageWriter(disk: PageDisk, { requireDifferences }: TableShelfOptions) {
+function pageWriter(disk: PageDisk, { requireDifferences }: PageStoreOptions) {
   const { files, leases } = disk;
   const copies = new Map<Hex, Map<string, Hex>>();
   const put = async (table: Hex, pages: readonly NamedPage[], why: LeaseReason): Promise<void> => {

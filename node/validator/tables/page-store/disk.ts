@@ -1,4 +1,4 @@
-/** Reads, verifies and removes the leased pages in the shelf's files, in whichever form they are stored. */
+/** Reads, verifies and removes the leased pages in the page store's files, in whichever form they are stored. */
 import { hash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { mark } from '../../../../protocol/assert.ts';

@@ -11,22 +11,22 @@ import { nativeKeys, nativeSuite } from '../../../../../node/base/crypto.ts';
 import type { Network, PeerLine } from '../../../../../node/base/interfaces.ts';
 import { peerKeys, seatProof } from '../../../../../node/validator/network/peers/seat-peers.ts';
 import { holderAsker } from '../../../../../node/validator/tables/ask-holders.ts';
-import { pageFetcher } from '../../../../../node/validator/tables/shelf/fetch.ts';
+import { pageFetcher } from '../../../../../node/validator/tables/page-store/fetch.ts';
+import {
+  type NamedPage,
+  openPageStore,
+  retiredMs,
+} from '../../../../../node/validator/tables/page-store/page-store.ts';
 import {
   answerTableRequest,
   encodePageRequest,
-} from '../../../../../node/validator/tables/shelf/requests.ts';
-import {
-  type NamedPage,
-  openTableShelf,
-  retiredMs,
-} from '../../../../../node/validator/tables/shelf/shelf.ts';
+} from '../../../../../node/validator/tables/page-store/requests.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../../protocol/merkle/blob.ts';
 import { devSeatSeed } from '../../../../../protocol/receipt/trust/dev-keys.ts';
 
-const root = await mkdtemp(join(tmpdir(), 'anwansi-shelf-'));
+const root = await mkdtemp(join(tmpdir(), 'anwansi-pages-'));
 afterAll(() => rm(root, { recursive: true, force: true }));
 
 const table = hash('dev', 'table');
@@ -36,82 +36,88 @@ const [a, b, c] = ['a', 'b', 'c'].map((key): NamedPage => {
 }) as [NamedPage, NamedPage, NamedPage];
 const names = (...pages: NamedPage[]) => new Set(pages.map(({ cid }) => hex(cid)));
 
-async function shelfAt(name: string, retiredBytesMax = 2 ** 20) {
+async function storeAt(name: string, retiredBytesMax = 2 ** 20) {
   const seen = { pins: 0, damaged: 0 };
   const blobs = { claim: () => void seen.pins++, release: () => void seen.pins-- };
   const directory = join(root, name);
-  const shelf = await openTableShelf({
+  const pageStore = await openPageStore({
     directory,
     blobs,
     retiredBytesMax,
     damaged: () => seen.damaged++,
   });
   const kept = async () =>
-    (await shelf.read(table, [a.cid, b.cid, c.cid]))
+    (await pageStore.read(table, [a.cid, b.cid, c.cid]))
       .map((bytes, at) => (bytes ? 'abc'[at] : ''))
       .join('');
-  return { shelf, seen, kept, directory };
+  return { pageStore, seen, kept, directory };
 }
 
 test('a page is kept for its run, its holder, the handover or a day, and no longer', async () => {
-  let { shelf, kept } = await shelfAt('reasons');
+  let { pageStore, kept } = await storeAt('reasons');
   const needs = {
     runMs: 5,
     epoch: 1,
     timeMs: 10,
     versions: { own: names(a, b), all: names(a, b) },
   };
-  await shelf.put(table, [a, b, c], { runMs: 5 });
-  expect(await shelf.hold(table, names(a, b))).toBe(true);
-  await shelf.settle(table, needs);
+  await pageStore.put(table, [a, b, c], { runMs: 5 });
+  expect(await pageStore.hold(table, names(a, b))).toBe(true);
+  await pageStore.settle(table, needs);
   expect(await kept()).toBe('abc');
-  await shelf.release(table, [...names(a, b)], needs.timeMs);
-  expect(shelf.held(table)).toHaveLength(2);
-  await shelf.settle(table, { ...needs, runMs: 6, versions: null });
+  await pageStore.release(table, [...names(a, b)], needs.timeMs);
+  expect(pageStore.held(table)).toHaveLength(2);
+  await pageStore.settle(table, { ...needs, runMs: 6, versions: null });
   expect(await kept()).toBe('ab');
-  expect(await shelf.hold(table, names(a, c))).toBe(false);
+  expect(await pageStore.hold(table, names(a, c))).toBe(false);
   // Page a is replaced, and page b moves to another seat.
   const versions = { own: names(), all: names(b) };
-  for (const epoch of [2, 3]) await shelf.settle(table, { ...needs, runMs: 6, epoch, versions });
-  await shelf.close();
-  ({ shelf, kept } = await shelfAt('reasons'));
-  await shelf.expire(9 + retiredMs);
+  for (const epoch of [2, 3])
+    await pageStore.settle(table, { ...needs, runMs: 6, epoch, versions });
+  await pageStore.close();
+  ({ pageStore, kept } = await storeAt('reasons'));
+  await pageStore.expire(9 + retiredMs);
   expect(await kept()).toBe('ab');
-  await shelf.expire(10 + retiredMs);
+  await pageStore.expire(10 + retiredMs);
   expect(await kept()).toBe('b');
-  await shelf.settle(table, { ...needs, runMs: 6, epoch: 400, versions });
-  expect(shelf.held(table)).toMatchObject([{ name: hex(b.cid), leftEpoch: 2 }]);
-  await shelf.release(table, [hex(b.cid)], needs.timeMs);
-  expect([await kept(), shelf.bytes(table).held]).toEqual(['b', 0]);
-  await shelf.expire(needs.timeMs + retiredMs);
+  await pageStore.settle(table, { ...needs, runMs: 6, epoch: 400, versions });
+  expect(pageStore.held(table)).toMatchObject([{ name: hex(b.cid), leftEpoch: 2 }]);
+  await pageStore.release(table, [hex(b.cid)], needs.timeMs);
+  expect([await kept(), pageStore.bytes(table).held]).toEqual(['b', 0]);
+  await pageStore.expire(needs.timeMs + retiredMs);
   expect(await kept()).toBe('');
-  await shelf.close();
+  await pageStore.close();
 });
 
 test('the oldest replaced page is evicted first, never a held one; pins survive a restart', async () => {
-  const first = await shelfAt('room', 4_096);
-  await first.shelf.put(table, [a, b, c], { isHeld: true });
+  const first = await storeAt('room', 4_096);
+  await first.pageStore.put(table, [a, b, c], { isHeld: true });
   for (const [timeMs, own] of [names(b, c), names(c)].entries())
-    await first.shelf.settle(table, { runMs: 0, epoch: 0, timeMs, versions: { own, all: own } });
-  await first.shelf.expire(2);
+    await first.pageStore.settle(table, {
+      runMs: 0,
+      epoch: 0,
+      timeMs,
+      versions: { own, all: own },
+    });
+  await first.pageStore.expire(2);
   expect(await first.kept()).toBe('bc');
-  await first.shelf.pin(table, blobCid(utf8('a list')), 6, { isHeld: true });
-  await first.shelf.close();
-  const { shelf, seen, kept } = await shelfAt('room');
+  await first.pageStore.pin(table, blobCid(utf8('a list')), 6, { isHeld: true });
+  await first.pageStore.close();
+  const { pageStore, seen, kept } = await storeAt('room');
   expect(seen.pins).toBe(1);
-  await shelf.drop(table);
+  await pageStore.drop(table);
   expect([seen.pins, await kept()]).toEqual([0, '']);
-  await shelf.close();
+  await pageStore.close();
 });
 
 test('a damaged page is never returned, and its holder is notified', async () => {
-  const first = await shelfAt('damage');
-  await first.shelf.put(table, [a, b], { isHeld: true });
-  await first.shelf.close();
-  const { shelf, seen, kept } = await shelfAt('damage');
+  const first = await storeAt('damage');
+  await first.pageStore.put(table, [a, b], { isHeld: true });
+  await first.pageStore.close();
+  const { pageStore, seen, kept } = await storeAt('damage');
   await writeFile(join(first.directory, 'pages/0000000001.pages'), c.bytes, { flag: 'r+' });
-  expect([await kept(), seen.damaged, shelf.has(table, a.cid)]).toEqual(['b', 1, false]);
-  await shelf.close();
+  expect([await kept(), seen.damaged, pageStore.has(table, a.cid)]).toEqual(['b', 1, false]);
+  await pageStore.close();
 });
 
 const rules = { network: hash('dev', 'network'), suite: nativeSuite };

@@ -7,7 +7,7 @@ import { blobBlockBytes, digestBytes } from '../../../../protocol/params.ts';
 import { encodeBatchAnswer, readBatchAnswer } from '../../network/fetch/blob-batch.ts';
 import { applyPageDelta, pageDelta } from '../legacy/page-delta.ts';
 import { isTrieRequest } from '../trie/requests.ts';
-import type { NamedPage, TableShelf } from './shelf.ts';
+import type { NamedPage, PageStore } from './page-store.ts';
 
 /** The first byte of each request in the `blob` protocol. Older nodes refuse these requests. */
 const marks = { pages: 3, presence: 4, seat: 5, deltas: 6 } as const;
@@ -82,14 +82,14 @@ export function readDeltaAnswer(
 
 /** @see spec/protocol/network.md W95 */
 async function answerDeltas(
-  shelf: Pick<TableShelf, 'read'>,
+  pageStore: Pick<PageStore, 'read'>,
   table: Uint8Array,
   cids: readonly Uint8Array[],
   baseCids: readonly Uint8Array[],
 ): Promise<Uint8Array> {
   mark('W95');
-  const pages = await shelf.read(table, cids);
-  const bases = await shelf.read(
+  const pages = await pageStore.read(table, cids);
+  const bases = await pageStore.read(
     table,
     baseCids.filter((_, at) => pages[at] !== null),
   );
@@ -109,7 +109,7 @@ async function answerDeltas(
  * @see spec/protocol/network.md W73
  */
 export async function answerTableRequest(
-  shelf: Pick<TableShelf, 'has' | 'read'>,
+  pageStore: Pick<PageStore, 'has' | 'read'>,
   seatProof: () => Uint8Array,
   body: Uint8Array,
 ): Promise<Uint8Array> {
@@ -127,8 +127,8 @@ export async function answerTableRequest(
   const field = (at: number) => body.subarray(1 + at * digestBytes, 1 + (at + 1) * digestBytes);
   const table = field(0);
   const cids = Array.from({ length: count }, (_, at) => rawCid(field(at + 1)));
-  if (kind === 'presence') return Uint8Array.from(cids, (cid) => Number(shelf.has(table, cid)));
-  if (body[0] === marks.pages) return encodeBatchAnswer(await shelf.read(table, cids));
+  if (kind === 'presence') return Uint8Array.from(cids, (cid) => Number(pageStore.has(table, cid)));
+  if (body[0] === marks.pages) return encodeBatchAnswer(await pageStore.read(table, cids));
   const bases = cids.map((_, at) => rawCid(field(count + at + 1)));
-  return answerDeltas(shelf, table, cids, bases);
+  return answerDeltas(pageStore, table, cids, bases);
 }

@@ -10,14 +10,14 @@ import { ClassicLevel } from 'classic-level';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { systemError } from '../../../../../node/base/system-error.ts';
 import { differencePageCountMin } from '../../../../../node/validator/tables/legacy/page-differences.ts';
-import { baseGraceMs } from '../../../../../node/validator/tables/shelf/leases.ts';
+import { baseGraceMs } from '../../../../../node/validator/tables/page-store/leases.ts';
 import {
   type NamedPage,
-  openTableShelf,
+  openPageStore,
+  type PageStore,
+  type PageStoreOptions,
   retiredMs,
-  type TableShelf,
-  type TableShelfOptions,
-} from '../../../../../node/validator/tables/shelf/shelf.ts';
+} from '../../../../../node/validator/tables/page-store/page-store.ts';
 import { hex, sameBytes, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { blobCid } from '../../../../../protocol/merkle/blob.ts';
@@ -44,33 +44,33 @@ const pagesOf = (first: number, count: number): StoredPage[] =>
   });
 const names = (pages: readonly NamedPage[]) => new Set(pages.map(({ cid }) => hex(cid)));
 
-function shelfAt(
+function storeAt(
   directory: string,
   damaged = (): void => {},
   size = fileBytes,
-  more: Partial<TableShelfOptions> = {},
-): Promise<TableShelf> {
+  more: Partial<PageStoreOptions> = {},
+): Promise<PageStore> {
   const blobs = { claim: () => {}, release: () => {} };
-  return openTableShelf({ directory, blobs, retiredBytesMax: 2 ** 30, damaged, ...more }, size);
+  return openPageStore({ directory, blobs, retiredBytesMax: 2 ** 30, damaged, ...more }, size);
 }
 
 const filesIn = (directory: string): string[] => fs.globSync(join(directory, 'pages/*')).sort();
 const diskBytes = (directory: string): number =>
   filesIn(directory).reduce((sum, path) => sum + fs.statSync(path).size, 0);
 
-async function countLost(shelf: TableShelf, pages: readonly StoredPage[]): Promise<number> {
-  const found = await Promise.all(pages.map(({ table, cid }) => shelf.read(table, [cid])));
+async function countLost(pageStore: PageStore, pages: readonly StoredPage[]): Promise<number> {
+  const found = await Promise.all(pages.map(({ table, cid }) => pageStore.read(table, [cid])));
   return found.filter(([bytes], at) => !bytes || !sameBytes(bytes, pages[at]!.bytes)).length;
 }
 
 async function keepOnly(
-  shelf: TableShelf,
+  pageStore: PageStore,
   pages: readonly NamedPage[],
   timeMs = retiredMs,
 ): Promise<void> {
   const own = names(pages);
-  await shelf.settle(table, { runMs: 1, epoch: 0, timeMs: 0, versions: { own, all: own } });
-  await shelf.expire(timeMs);
+  await pageStore.settle(table, { runMs: 1, epoch: 0, timeMs: 0, versions: { own, all: own } });
+  await pageStore.expire(timeMs);
 }
 
 function copyDatabase(from: string): string {
@@ -161,17 +161,17 @@ async function firstViolation(
         const left = { kept: bytes, torn, zeroed: Buffer.from(bytes).fill(0, flushed) };
         fs.writeFileSync(join(directory, name), left[tail]);
       }
-      const shelf = await shelfAt(directory);
+      const pageStore = await storeAt(directory);
       try {
-        const listed = all.filter(({ table, cid }) => shelf.has(table, cid));
+        const listed = all.filter(({ table, cid }) => pageStore.has(table, cid));
         const added = pagesOf(-1, 1);
-        await shelf.put(table, added, { isHeld: true });
-        await shelf.expire(0);
-        if (await countLost(shelf, confirmed)) return `${at}, ${tail}: confirmed page lost`;
-        if (await countLost(shelf, [...listed, ...added]))
+        await pageStore.put(table, added, { isHeld: true });
+        await pageStore.expire(0);
+        if (await countLost(pageStore, confirmed)) return `${at}, ${tail}: confirmed page lost`;
+        if (await countLost(pageStore, [...listed, ...added]))
           return `${at}, ${tail}: listed page lost`;
       } finally {
-        await shelf.close();
+        await pageStore.close();
       }
     }
   return null;
@@ -186,15 +186,15 @@ test.each([
   const all = pagesOf(0, 24);
   let confirmed: readonly StoredPage[] = [];
   const finish = recordCrashPoints(directory, () => confirmed, ignored);
-  const shelf = await shelfAt(directory);
+  const pageStore = await storeAt(directory);
   for (const pages of [all.slice(0, 12), all.slice(12)]) {
-    await shelf.put(table, pages, { runMs: 0 });
+    await pageStore.put(table, pages, { runMs: 0 });
     const kept = [...confirmed, ...pages.filter((_, at) => at % 5 === 1)];
-    expect(await shelf.hold(table, names(kept))).toBe(true);
+    expect(await pageStore.hold(table, names(kept))).toBe(true);
     confirmed = kept;
-    await keepOnly(shelf, kept);
+    await keepOnly(pageStore, kept);
   }
-  await shelf.close();
+  await pageStore.close();
   const points = finish();
   expect(points.length).toBeGreaterThan(20);
   expect(diskBytes(directory), 'files were collected').toBeLessThan(20 * 200);
@@ -204,38 +204,40 @@ test.each([
 test.each([1, 2])('seed %i: files stay bounded, and readable during collection', async (seed) => {
   const random = chance(seed, 'pages');
   const directory = newFolder();
-  let shelf = await shelfAt(directory);
+  let pageStore = await storeAt(directory);
   let kept: StoredPage[] = [];
   for (let turn = 0; turn < 40; turn++) {
     const pages = pagesOf(random.below(300), random.below(20));
-    await shelf.put(table, [...pages, ...pages], { isHeld: true });
+    await pageStore.put(table, [...pages, ...pages], { isHeld: true });
     kept = [...kept, ...pages].filter(() => random.below(4) > 0);
     let isDone = false;
-    const collected = keepOnly(shelf, kept).finally(() => (isDone = true));
-    while (!isDone && kept.length > 0) expect(await countLost(shelf, kept)).toBe(0);
+    const collected = keepOnly(pageStore, kept).finally(() => (isDone = true));
+    while (!isDone && kept.length > 0) expect(await countLost(pageStore, kept)).toBe(0);
     await collected;
-    expect(diskBytes(directory)).toBeLessThanOrEqual(1.5 * shelf.bytes(table).held + 2 * fileBytes);
-    if (random.below(8) === 0) shelf = await shelf.close().then(() => shelfAt(directory));
+    expect(diskBytes(directory)).toBeLessThanOrEqual(
+      1.5 * pageStore.bytes(table).held + 2 * fileBytes,
+    );
+    if (random.below(8) === 0) pageStore = await pageStore.close().then(() => storeAt(directory));
   }
-  await shelf.drop(table);
-  await shelf.expire(0);
-  await shelf.close();
+  await pageStore.drop(table);
+  await pageStore.expire(0);
+  await pageStore.close();
   expect(diskBytes(directory)).toBe(0);
 });
 
 test('a replaced row stays on disk for as long as its file is needed, as the reference says', async () => {
   const directory = newFolder();
-  const shelf = await shelfAt(directory);
+  const pageStore = await storeAt(directory);
   const pages = pagesOf(0, 20);
   const isOnDisk = (): boolean =>
     filesIn(directory).some((path) => fs.readFileSync(path).includes(Buffer.from(pages[0]!.bytes)));
   const yearMs = 365 * 86_400_000;
-  await shelf.put(table, pages, { isHeld: true });
-  await keepOnly(shelf, pages.slice(1), yearMs);
-  expect([await countLost(shelf, pages), isOnDisk()]).toEqual([1, true]);
-  await keepOnly(shelf, [], yearMs);
+  await pageStore.put(table, pages, { isHeld: true });
+  await keepOnly(pageStore, pages.slice(1), yearMs);
+  expect([await countLost(pageStore, pages), isOnDisk()]).toEqual([1, true]);
+  await keepOnly(pageStore, [], yearMs);
   expect(isOnDisk()).toBe(false);
-  await shelf.close();
+  await pageStore.close();
   const reference = new URL('../../../../../docs/reference/tables.md', import.meta.url);
   expect(fs.readFileSync(reference, 'utf8')).toContain('can stay on disk indefinitely');
 });
@@ -243,25 +245,25 @@ test('a replaced row stays on disk for as long as its file is needed, as the ref
 test('damaged, truncated and deleted files lose only their own pages, which can be stored again', async () => {
   const directory = newFolder();
   const damaged = vi.fn();
-  const shelf = await shelfAt(directory, damaged);
+  const pageStore = await storeAt(directory, damaged);
   const pages = pagesOf(0, 22);
-  await shelf.put(table, pages, { isHeld: true });
+  await pageStore.put(table, pages, { isHeld: true });
   const files = filesIn(directory);
   fs.writeFileSync(files[0]!, '?', { flag: 'r+' });
   fs.truncateSync(files[1]!, 1_000);
   fs.rmSync(files[4]!);
-  expect([await countLost(shelf, pages), damaged.mock.calls.length]).toEqual([4, 4]);
-  expect(await shelf.hold(table, names(pages))).toBe(false);
-  await shelf.put(table, pages, { isHeld: true });
-  expect(await countLost(shelf, pages)).toBe(0);
+  expect([await countLost(pageStore, pages), damaged.mock.calls.length]).toEqual([4, 4]);
+  expect(await pageStore.hold(table, names(pages))).toBe(false);
+  await pageStore.put(table, pages, { isHeld: true });
+  expect(await countLost(pageStore, pages)).toBe(0);
   // A collection reports the damage that it finds.
   fs.writeFileSync(files[2]!, '?', { flag: 'r+' });
   await keepOnly(
-    shelf,
+    pageStore,
     [1, 6, 10, 15, 16, 21].map((at) => pages[at]!),
   );
-  expect([shelf.has(table, pages[10]!.cid), damaged.mock.calls.length]).toEqual([false, 5]);
-  await shelf.close();
+  expect([pageStore.has(table, pages[10]!.cid), damaged.mock.calls.length]).toEqual([false, 5]);
+  await pageStore.close();
 });
 
 /** Makes the next write short, and all later ones fail. */
@@ -277,40 +279,42 @@ const noSpace = { code: 'STORE_NO_SPACE' };
 
 test('a full disk fails writes and collections without loss, and unused files are still freed', async () => {
   const directory = newFolder();
-  const shelf = await shelfAt(directory);
+  const pageStore = await storeAt(directory);
   const pages = pagesOf(0, 32);
   const more = pagesOf(100, 2);
-  await shelf.put(table, pages, { isHeld: true });
+  await pageStore.put(table, pages, { isHeld: true });
   const before = diskBytes(directory);
   const full = fillDisk();
-  await expect(shelf.put(table, more, { isHeld: true })).rejects.toMatchObject(noSpace);
-  expect([diskBytes(directory), shelf.has(table, more[0]!.cid)]).toEqual([before, false]);
+  await expect(pageStore.put(table, more, { isHeld: true })).rejects.toMatchObject(noSpace);
+  expect([diskBytes(directory), pageStore.has(table, more[0]!.cid)]).toEqual([before, false]);
   const kept = pages.filter((_, at) => at > 0 && at % 5 === 0);
-  await expect(keepOnly(shelf, kept)).rejects.toMatchObject(noSpace);
+  await expect(keepOnly(pageStore, kept)).rejects.toMatchObject(noSpace);
   expect(diskBytes(directory)).toBeLessThan(before);
   full.mockRestore();
-  await shelf.put(table, more, { isHeld: true });
-  expect(await countLost(shelf, [...kept, ...more])).toBe(0);
+  await pageStore.put(table, more, { isHeld: true });
+  expect(await countLost(pageStore, [...kept, ...more])).toBe(0);
   // A flush that succeeds after a failed one would not prove anything.
   vi.spyOn(handles, 'datasync').mockRejectedValueOnce(systemError('EIO', 'fsync', root));
   for (const _ of [1, 2])
-    await expect(shelf.hold(table, names(more))).rejects.toMatchObject({ code: 'STORE_FAILED' });
-  await shelf.close();
+    await expect(pageStore.hold(table, names(more))).rejects.toMatchObject({
+      code: 'STORE_FAILED',
+    });
+  await pageStore.close();
 });
 
 test('a failed write of leases lists no page, and the database is reopened for the next', async () => {
-  const shelf = await shelfAt(newFolder());
+  const pageStore = await storeAt(newFolder());
   const pages = pagesOf(0, 2);
   const failing = {
     put: () => {},
     write: () => Promise.reject(new Error('No space left on device')),
   };
   const batch = vi.spyOn(ClassicLevel.prototype, 'batch').mockReturnValueOnce(failing as never);
-  await expect(shelf.put(table, pages, { isHeld: true })).rejects.toMatchObject(noSpace);
-  expect(await countLost(shelf, pages)).toBe(2);
-  await shelf.put(table, pages, { isHeld: true });
-  expect([await countLost(shelf, pages), new Set(batch.mock.contexts).size]).toEqual([0, 2]);
-  await shelf.close();
+  await expect(pageStore.put(table, pages, { isHeld: true })).rejects.toMatchObject(noSpace);
+  expect(await countLost(pageStore, pages)).toBe(2);
+  await pageStore.put(table, pages, { isHeld: true });
+  expect([await countLost(pageStore, pages), new Set(batch.mock.contexts).size]).toEqual([0, 2]);
+  await pageStore.close();
 });
 
 async function legacyPages(directory: string): Promise<StoredPage[]> {
@@ -328,13 +332,13 @@ test('a released folder migrates, even after a full disk or a crash at any write
   const pages = await legacyPages(copyDatabase(directory));
   expect(pages.length).toBeGreaterThan(1);
   const full = fillDisk();
-  await expect(shelfAt(directory)).rejects.toMatchObject(noSpace);
+  await expect(storeAt(directory)).rejects.toMatchObject(noSpace);
   full.mockRestore();
   const finish = recordCrashPoints(directory, () => pages);
   // With files this small, each page is migrated by itself.
-  const shelf = await shelfAt(directory, undefined, 1);
-  expect(shelf.bytes(pages[0]!.table).held).toBeGreaterThan(0);
-  await shelf.close();
+  const pageStore = await storeAt(directory, undefined, 1);
+  expect(pageStore.bytes(pages[0]!.table).held).toBeGreaterThan(0);
+  await pageStore.close();
   const points = finish();
   expect(points.length).toBeGreaterThan(8);
   expect(await firstViolation(points, pages)).toBeNull();
@@ -347,27 +351,27 @@ test.each([true, false])(
   async (isVote) => {
     const directory = newFolder();
     const pages = pagesOf(0, 3);
-    let shelf = await shelfAt(directory);
+    let pageStore = await storeAt(directory);
     const lostAfter = async (runMs: number, listed: readonly NamedPage[]) => {
-      await shelf.settle(table, {
+      await pageStore.settle(table, {
         runMs,
         epoch: 0,
         timeMs: 0,
         versions: { own: new Set(), all: names(listed) },
       });
-      await shelf.expire(retiredMs);
-      return countLost(shelf, pages);
+      await pageStore.expire(retiredMs);
+      return countLost(pageStore, pages);
     };
-    await shelf.put(table, pages, { runMs: 5, isVote });
-    await shelf.drop(table, 4);
+    await pageStore.put(table, pages, { runMs: 5, isVote });
+    await pageStore.drop(table, 4);
     expect(await lostAfter(5, [])).toBe(0);
     expect(await lostAfter(6, pages)).toBe(isVote ? 0 : 3);
-    await shelf.close();
+    await pageStore.close();
     // A restored node passes through earlier states, which do not list the pages.
-    shelf = await shelfAt(directory);
+    pageStore = await storeAt(directory);
     expect(await lostAfter(2, [])).toBe(isVote ? 0 : 3);
     expect(await lostAfter(7, [])).toBe(3);
-    await shelf.close();
+    await pageStore.close();
   },
 );
 
@@ -404,19 +408,19 @@ test.each([
     const directory = newFolder();
     const { pages, change } = changingTable();
     const all = [...pages];
-    const shelf = await shelfAt(directory, undefined, 8_192);
-    await shelf.put(table, pages, { isHeld: true });
+    const pageStore = await storeAt(directory, undefined, 8_192);
+    await pageStore.put(table, pages, { isHeld: true });
     let confirmed: readonly StoredPage[] = [];
     const finish = recordCrashPoints(directory, () => confirmed, ignored);
     for (const timeMs of [0, 0, basesExpiredMs]) {
       const changed = [0, 15, 31].map((at) => change(at, all.length, 'other'));
       all.push(...changed);
-      await shelf.put(table, changed, { runMs: 0, isVote: true });
-      await shelf.hold(table, []);
+      await pageStore.put(table, changed, { runMs: 0, isVote: true });
+      await pageStore.hold(table, []);
       confirmed = changed;
-      await keepOnly(shelf, changed, timeMs);
+      await keepOnly(pageStore, changed, timeMs);
     }
-    await shelf.close();
+    await pageStore.close();
     const points = finish().filter((point) => point.confirmed.length > 0);
     // The files from before the recording were flushed when the next one began.
     const older = new Set(points[0]!.files.slice(0, -1).map(({ name }) => name));
@@ -434,52 +438,57 @@ test.each([1, 2])(
     const requireDifferences = vi.fn(async () => {});
     const retiredBytesMax = seed === 1 ? 2 ** 30 : 400_000;
     const reopen = () =>
-      shelfAt(directory, undefined, 65_536, { requireDifferences, retiredBytesMax });
+      storeAt(directory, undefined, 65_536, { requireDifferences, retiredBytesMax });
     const { pages, change } = changingTable(600);
     const versions: (readonly StoredPage[])[] = [];
-    let shelf = await reopen();
-    await shelf.put(table, pages, { isHeld: true });
+    let pageStore = await reopen();
+    await pageStore.put(table, pages, { isHeld: true });
     expect(requireDifferences).not.toHaveBeenCalled();
     const before = diskBytes(directory);
     for (let turn = 0; turn < 80; turn++) {
       versions.push([...pages]);
       const changed = [0, 1, 2, 3].map((at) => change(at, random.below(600), `v${turn}`));
-      await shelf.put(table, changed, { isHeld: true });
-      await keepOnly(shelf, pages, 0);
+      await pageStore.put(table, changed, { isHeld: true });
+      await keepOnly(pageStore, pages, 0);
     }
     expect(diskBytes(directory) - before).toBeLessThan((80 * 4 * pages[0]!.bytes.length) / 10);
-    await shelf.close();
+    await pageStore.close();
     requireDifferences.mockClear();
-    shelf = await reopen();
+    pageStore = await reopen();
     expect(requireDifferences).toHaveBeenCalled();
-    expect(shelf.bytes(table).held).toBe(pages.reduce((sum, { bytes }) => sum + bytes.length, 0));
-    const whole = versions.map((version) => version.every(({ cid }) => shelf.has(table, cid)));
+    expect(pageStore.bytes(table).held).toBe(
+      pages.reduce((sum, { bytes }) => sum + bytes.length, 0),
+    );
+    const whole = versions.map((version) => version.every(({ cid }) => pageStore.has(table, cid)));
     const keptCount = whole.length - 1 - whole.lastIndexOf(false);
     // Full copies would have room for 8 versions.
     expect(keptCount).toBeGreaterThan(seed === 1 ? 79 : 18);
     expect(keptCount).toBeLessThan(seed === 1 ? 81 : 26);
     expect(
-      await countLost(shelf, [...new Set([...versions.slice(-keptCount).flat(), ...pages])]),
+      await countLost(pageStore, [...new Set([...versions.slice(-keptCount).flat(), ...pages])]),
     ).toBe(0);
-    await shelf.close();
+    await pageStore.close();
   },
 );
 
 test('an old value expires with its base, and a damaged base costs only its own pages', async () => {
   const directory = newFolder();
   const damaged = vi.fn();
-  const shelf = await shelfAt(directory, damaged);
+  const pageStore = await storeAt(directory, damaged);
   const { pages, change } = changingTable();
   change(0, 0, 'secret');
-  await shelf.put(table, pages, { isHeld: true });
-  await shelf.put(table, [change(0, 0, 'public'), change(1, 0, 'other')], { isHeld: true });
+  await pageStore.put(table, pages, { isHeld: true });
+  await pageStore.put(table, [change(0, 0, 'public'), change(1, 0, 'other')], { isHeld: true });
   fs.writeFileSync(filesIn(directory)[1]!, '?'.repeat(100), { flag: 'r+' });
-  await keepOnly(shelf, pages, basesExpiredMs - 1);
+  await keepOnly(pageStore, pages, basesExpiredMs - 1);
   expect([isOnDisk(directory, 'secret'), damaged.mock.calls.length]).toEqual([true, 0]);
-  await shelf.expire(basesExpiredMs);
+  await pageStore.expire(basesExpiredMs);
   expect([isOnDisk(directory, 'secret'), damaged.mock.calls.length]).toEqual([false, 1]);
-  expect([await countLost(shelf, pages), shelf.has(table, pages[1]!.cid)]).toEqual([1, false]);
-  await shelf.put(table, pages, { isHeld: true });
-  expect(await countLost(shelf, pages)).toBe(0);
-  await shelf.close();
+  expect([await countLost(pageStore, pages), pageStore.has(table, pages[1]!.cid)]).toEqual([
+    1,
+    false,
+  ]);
+  await pageStore.put(table, pages, { isHeld: true });
+  expect(await countLost(pageStore, pages)).toBe(0);
+  await pageStore.close();
 });
