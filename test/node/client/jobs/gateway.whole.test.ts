@@ -290,14 +290,13 @@ describe('commands', () => {
     expect((await words(`job show ${job.slice(0, 12)}`)).out).toContain('settled');
     const result = await words(`job result ${job}`);
     expect([result.exitCode, JSON.parse(result.out).to], result.err).toEqual([0, 18]);
-    expect(result.err, 'whose trust it was').toContain("node's own trust file");
+    expect(result.err, 'a local development network').not.toContain("node's own trust file");
     const own = await words(`job result ${job} --trust dev --out words.json --json`);
     const written = { file: join(scratch, 'words.json') };
     const paid = expect.stringMatching(/^\d+$/);
     expect(own.document.data).toMatchObject({
       ...{ job, result: written, fuel: { mapFuel: expect.stringMatching(/^[1-9]\d*$/), paid } },
     });
-    expect(own.err).not.toContain("node's own");
     const receipt = await words(`job receipt ${job} --out job.receipt`);
     expect(receipt.exitCode, receipt.err).toBe(0);
     const verified = await runWords(commands, ['verify', 'job.receipt', '--trust', 'dev'], {
