@@ -3,8 +3,8 @@
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import { seatsOf } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
-import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import { taskStore } from '../../../protocol/ledger/tasks/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import type { FinalView } from './keeping.ts';
 
@@ -33,7 +33,7 @@ export function groupSeats(): GroupSeats {
         running.delete(table);
       }
       for (const { job } of cursor.drawn()) {
-        const task = machineStore(cursor).task(job).get();
+        const task = taskStore(cursor).task(job).get();
         const lane = laneEntry(cursor, job, 0).get();
         if (task?.kind !== 'group' || lane === null) continue;
         const seats = seatsOf(cursor, cursor.job(job)!.plan!, rules);

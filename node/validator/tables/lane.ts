@@ -3,7 +3,6 @@
 import { mark, unreachable } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { laneSubtasks } from '../../../protocol/job/split.ts';
-import { machineStore } from '../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
   laneTaskOf,
@@ -11,6 +10,7 @@ import {
   type TableLaneTask,
 } from '../../../protocol/ledger/tables/run-lane.ts';
 import { tableStore } from '../../../protocol/ledger/tables/store.ts';
+import { taskStore } from '../../../protocol/ledger/tasks/store.ts';
 import { listBlobStretches } from '../../../protocol/merkle/blob.ts';
 import { type Cid, cidCodec, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { inlineValueBytesMax } from '../../../protocol/params.ts';
@@ -102,7 +102,7 @@ function makesVersion({ lane }: Duty, { kind }: TableLaneTask): boolean {
 
 /** The task of a duty if it is a table task; otherwise null. */
 export function tableTaskOf({ job, task: state }: Duty): TableLaneTask | null {
-  const task = state && machineStore(new StateCursor(state.map)).task(job).get();
+  const task = state && taskStore(new StateCursor(state.map)).task(job).get();
   return task && 'table' in task ? laneTaskOf(new StateCursor(state!.map), task) : null;
 }
 

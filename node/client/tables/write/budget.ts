@@ -4,12 +4,11 @@ import { minBigInt } from '../../../../protocol/big-integers.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { contractsOf, machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
-import type { MachineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { type MeasuredSize, tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
 import { orderFee } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
-import type { TableTask } from '../../../../protocol/ledger/tasks/store.ts';
+import type { TableTask, TaskLedger } from '../../../../protocol/ledger/tasks/store.ts';
 import { orderSizeOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import type { TableFormat } from '../../../../protocol/table/encoding/format.ts';
 import {
@@ -186,7 +185,7 @@ function escrowsAndDeposit(
 ): bigint {
   const price = machinePrice({ genesis });
   // These are stubs: the escrow depends only on the fields that are set here.
-  const ledger = { price, count: () => 0, rules: { features: {} } } as unknown as MachineLedger;
+  const ledger = { price, count: () => 0, rules: { features: {} } } as unknown as TaskLedger;
   const any = head.root;
   const escrow = ({ job: { subtasks: items, fuelItem, fee } }: TableTask): bigint =>
     contractsOf(genesis).escrow({ items, fuelItem, fee, seats });
