@@ -15,6 +15,37 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   verifier: [...projectFiles('node/verifier/*.ts'), 'node/verifier/jobs', 'node/verifier/tables'],
   queries: ['node/verifier/sql'],
   scripts: ['node/verifier/python'],
+  certificates: [
+    'protocol/lane/certified',
+    'protocol/ledger/jobs/certified.ts',
+    'protocol/ledger/jobs/certified-draw.ts',
+  ],
+  parts: ['protocol/table/parts', 'protocol/ledger/tables/group-lanes.ts'],
+  stalls: ['protocol/ledger/tables/order-outcomes.ts', 'protocol/ledger/tables/orders.ts'],
+  updates: ['protocol/table/transact/updates.ts', 'protocol/table/transact/signatures.ts'],
+  limits: ['protocol/ledger/epochs/limit-motions.ts', 'protocol/ledger/limits.ts'],
+  jumps: ['protocol/ledger/time-jump.ts'],
+};
+
+const certificateTests = [
+  'test/protocol/ledger/tables/certificates.test.ts',
+  'test/protocol/ledger/tables/part-lanes.test.ts',
+  'test/protocol/receipt/certified-lanes.test.ts',
+];
+
+/** Code whose tests are not in its own folder, or are a small part of a slow one, by the start of its path. */
+const ownTests: Readonly<Record<string, readonly string[]>> = {
+  'protocol/lane/certified/': certificateTests,
+  'protocol/ledger/jobs/certified': certificateTests,
+  'protocol/ledger/tables/group-lanes.ts': ['test/protocol/ledger/tables/part-lanes.test.ts'],
+  'protocol/table/parts/': [
+    'test/protocol/table/parts.test.ts',
+    'test/protocol/ledger/tables/part-lanes.test.ts',
+  ],
+  'protocol/table/transact/': ['test/protocol/table/transact-'],
+  'protocol/ledger/epochs/limit-motions.ts': ['test/protocol/ledger/epochs/limit-motions.test.ts'],
+  'protocol/ledger/limits.ts': ['test/protocol/ledger/epochs/limit-motions.test.ts'],
+  'protocol/ledger/time-jump.ts': ['test/protocol/ledger/time-jump.test.ts'],
 };
 
 export function sourceFiles(path: string): readonly string[] {
@@ -22,12 +53,14 @@ export function sourceFiles(path: string): readonly string[] {
 }
 
 /** `test/` is laid out like the code. A folder without tests of its own uses those of its parent. */
-export function testFolder(file: string): string {
+export function testsOf(file: string): readonly string[] {
+  const own = Object.entries(ownTests).find(([start]) => file.startsWith(start));
+  if (own !== undefined) return own[1];
   // The verifier's tests cover its subfolders too.
-  if (file.startsWith('node/verifier/')) return 'test/node/verifier/';
+  if (file.startsWith('node/verifier/')) return ['test/node/verifier/'];
   let folder = dirname(join('test', file));
   while (globSync(join(folder, '*.test.ts')).length === 0) folder = dirname(folder);
-  return `${folder}/`;
+  return [`${folder}/`];
 }
 
 /** Moves the tests whose paths share the most words with a source file to the front. */

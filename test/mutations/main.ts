@@ -11,7 +11,7 @@
 import { hash } from 'node:crypto';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { areas, closestFirst, sourceFiles, testFolder } from './areas.ts';
+import { areas, closestFirst, sourceFiles, testsOf } from './areas.ts';
 import reasons from './harmless.json' with { type: 'json' };
 import { type Mutant, mutantsOf } from './mutants.ts';
 import { runTests, type TestRun } from './run-tests.ts';
@@ -58,7 +58,7 @@ const baselines = new Map<string, TestRun>();
 
 /** The run without a mutant. It has to pass; otherwise every mutant would count as killed. */
 function baseline(filters: readonly string[]): TestRun {
-  const name = filters[0] ?? 'npm test';
+  const name = filters.join(' ') || 'npm test';
   if (!baselines.has(name)) {
     const run = runTests(filters, null, 3_600);
     if (run.failure !== null) throw new Error(`A test fails without a mutant: ${run.failure}`);
@@ -71,7 +71,7 @@ function baseline(filters: readonly string[]): TestRun {
 
 function attempt(mutant: Mutant): void {
   const isAll = options['all-tests'];
-  const { files, processorSeconds } = baseline(isAll ? [] : [testFolder(mutant.file)]);
+  const { files, processorSeconds } = baseline(isAll ? [] : testsOf(mutant.file));
   const run = runTests(closestFirst(files, mutant.file), mutant, 2 * processorSeconds + 5);
   results.set(mutant.id, run.failure);
   appendFileSync(resultsPath, `${JSON.stringify([mutant.id, run.failure])}\n`);

@@ -23,6 +23,7 @@ import { type Header, headerHash, proposalMessage } from '../../protocol/ledger/
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { draftBlock } from '../../protocol/ledger/transition.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
+import { seatIndex } from '../../protocol/replica/epoch.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import { chainAt } from '../../protocol/replica/tree.ts';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
@@ -132,8 +133,8 @@ export class Coalition {
   join(scene: Scene): void {
     this.#scene = scene;
     const { world, laws } = scene;
-    for (const seat of this.#seats('echoing', 'copying'))
-      world.routing.faults.set(seat, 'censoring');
+    for (const machine of this.#machines('echoing', 'copying'))
+      world.routing.faults.set(machine, 'censoring');
     world.watchers.push((node, effect) => {
       if (effect.kind === 'execute') {
         const voting = node.state?.votings.lanes.get(effect.duty.key);
@@ -154,8 +155,21 @@ export class Coalition {
     });
   }
 
-  #seats(...conducts: readonly Conduct[]): number[] {
-    return [...this.#conducts].flatMap(([seat, one]) => (conducts.includes(one) ? seat : []));
+  #machines(...conducts: readonly Conduct[]): number[] {
+    return [...this.#conducts].flatMap(([machine, one]) => (conducts.includes(one) ? machine : []));
+  }
+
+  /** A machine's seat can have another number in each epoch, or be gone. */
+  #seatOf({ voting }: Plot, machine: number): number | null {
+    return seatIndex(voting.seats, this.#scene.world.network.keys(machine));
+  }
+
+  #seats(plot: Plot, conduct: Conduct): number[] {
+    return this.#machines(conduct).flatMap((machine) => this.#seatOf(plot, machine) ?? []);
+  }
+
+  #machineOf(plot: Plot, seat: number): number {
+    return [...this.#conducts.keys()].find((machine) => this.#seatOf(plot, machine) === seat)!;
   }
 
   #compute(duty: Duty, lie: Lie | null): ComputedResult {
@@ -177,12 +191,12 @@ export class Coalition {
     const plot: Plot = { voting, votes: new Map(), wanted: isTwin ? truth : lie, isTwin };
     this.#plots.set(`${key}/${isTwin}`, plot);
     const answer = (seat: number, { claim }: ComputedResult) => answerFor(rules, draw, seat, claim);
-    for (const seat of this.#seats('equivocating')) {
+    for (const seat of this.#seats(plot, 'equivocating')) {
       this.#vote(plot, seat, { kind: 'abstain', class: 'inadmissible' }, (to) => to % 3 === 0);
       this.#vote(plot, seat, answer(seat, truth), (to) => to % 3 === 1);
       this.#vote(plot, seat, answer(seat, lie), (to) => to % 3 === 2);
     }
-    const backers = this.#seats(isTwin ? 'twinning' : 'lying');
+    const backers = this.#seats(plot, isTwin ? 'twinning' : 'lying');
     for (const seat of backers) this.#vote(plot, seat, answer(seat, plot.wanted));
     if (isTwin || backers.length === 0) return;
     const voters = rules.order.flatMap((seat) => {
@@ -202,12 +216,12 @@ export class Coalition {
         hex(rules.job) === hex(statement.job);
       if (!isOfPlot) continue;
       const unheard = (conduct: Conduct) =>
-        this.#seats(conduct).filter((seat) => !plot.votes.has(seat));
+        this.#seats(plot, conduct).filter((seat) => !plot.votes.has(seat));
       if (statement.kind === 'vote') {
         plot.votes.set(statement.seat, { answer: statement.answer, signature });
         for (const seat of unheard('echoing')) this.#vote(plot, seat, statement.answer);
         const result = plot.isTwin && assembleClaim(rules, draw, plot.votes, plot.wanted);
-        if (result) this.#certify(plot, this.#seats('twinning')[0]!, result);
+        if (result) this.#certify(plot, this.#seats(plot, 'twinning')[0]!, result);
       } else if (statement.result.kind === 'claim') {
         const { claim, value, voters } = statement.result;
         const copiers = unheard('copying');
@@ -229,13 +243,14 @@ export class Coalition {
     const vote = laneVote(plot.voting.rules, plot.voting.draw, seat, answer);
     plot.votes.set(seat, {
       answer,
-      signature: keys(seat).sign(statementMessage(vote, rules.network)),
+      signature: keys(this.#machineOf(plot, seat)).sign(statementMessage(vote, rules.network)),
     });
-    this.#say(vote, hears);
+    this.#say(plot, vote, hears);
   }
 
-  #certify({ voting: { rules, draw } }: Plot, seat: number, result: CertifiedResult): void {
-    this.#say({
+  #certify(plot: Plot, seat: number, result: CertifiedResult): void {
+    const { rules, draw } = plot.voting;
+    this.#say(plot, {
       kind: 'certify',
       seat,
       job: rules.job,
@@ -246,11 +261,12 @@ export class Coalition {
     });
   }
 
-  #say(message: LaneMessage, hears: (to: number) => boolean = () => true): void {
+  #say(plot: Plot, message: LaneMessage, hears: (to: number) => boolean = () => true): void {
     const { world } = this.#scene;
-    const bytes = signedStatement(world.network, world.network.keys(message.seat), message);
+    const machine = this.#machineOf(plot, message.seat);
+    const bytes = signedStatement(world.network, world.network.keys(machine), message);
     for (const to of world.nodes)
-      if (hears(to.seat)) world.whisper(world.nodes[message.seat]!, to, bytes);
+      if (hears(to.seat)) world.whisper(world.nodes[machine]!, to, bytes);
   }
 
   #twinOf(seat: number, header: Header): SealedBlock | null {
@@ -270,19 +286,22 @@ export class Coalition {
     const replaced = (action: Action): Action[] => {
       if (action.kind !== 'table' || action.change.kind !== 'order') return [];
       const tag = serial();
+      // The model of a table of transactions reads its orders from the chain.
+      if ('entry' in action.change) return [{ kind: 'table', change: { ...action.change, tag } }];
       this.#forgedTags.add(tag);
       return [
         { kind: 'table', change: { ...action.change, tag, lines: linesOf(forgedOrder.lines) } },
       ];
     };
-    const tagCount = this.#forgedTags.size;
+    let hasForged = false;
     const transactions = transactionsIn(first.items).map((signed): BlockItem => {
       const actions = signed.transaction.actions.flatMap(replaced);
+      hasForged ||= actions.length > 0;
       const fields = { actions, nonce: serial(), price: 100n, priceMax: 10_000n };
       const own = actions.length > 0 && signedTransfer(keys, keys.publicKey, parent, fields);
       return { kind: 'transaction', signed: own || signed };
     });
-    if (this.#forgedTags.size === tagCount) return null;
+    if (!hasForged) return null;
     const items = [...offeredCertificates(state, parent), ...transactions];
     const { view, proposer, timeMs, beacon, vrfProof } = header;
     const seal = { view, proposer, timeMs, beacon, vrfProof };

@@ -3,32 +3,22 @@
 // which is pruned and serves the snapshots. Without snapshots, a node must stay behind.
 
 import { expect, test } from 'vitest';
-import type { StoreChange } from '../../node/base/interfaces.ts';
 import { assemble } from '../../node/validator/runtime/snapshots/assemble.ts';
 import { checkSuccessor } from '../../node/validator/runtime/snapshots/catch-up.ts';
 import { pruneHistory } from '../../node/validator/storage/chain/history-limit.ts';
-import { readKept } from '../../node/validator/storage/chain/recovery.ts';
 import { hex } from '../../protocol/bytes.ts';
-import { jobId } from '../../protocol/job/job.ts';
 import { type ChainState, genesisChain } from '../../protocol/ledger/chain.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { renewTrust } from '../../protocol/receipt/trust/renewal.ts';
 import { nextRestoreWait, restoreStart } from '../../protocol/replica/restore.ts';
 import { ballotCodec } from '../../protocol/replica/wire.ts';
 import { rounds } from '../support/effort.ts';
-import { openMemoryStore } from '../support/storage/memory-store.ts';
-import {
-  copySnapshot,
-  genesisTrust,
-  indexingKeeper,
-  manifestOf,
-  serving,
-  sourceOf,
-} from '../support/storage/stored-chain.ts';
+import { genesisTrust, manifestOf, serving, sourceOf } from '../support/storage/stored-chain.ts';
 import { emptyDisk } from './disk.ts';
 import { epochLaws } from './epoch-laws.ts';
 import { epochCaseOf, epochWorld, order, seatRequests } from './epochs.ts';
 import { type Machine, realMachine, type SimNode } from './machine.ts';
+import { mirrorOf } from './mirror.ts';
 import { simulatedJob } from './network.ts';
 import { chance } from './random.ts';
 
@@ -42,19 +32,14 @@ function scene(seed: number, machine = realMachine) {
   const laws = epochLaws(world, 10_000n);
   const pick = chance(seed, 'snapshots');
   const nextRequest = seatRequests(world, pick);
-  const mirror = openMemoryStore();
-  const keeper = indexingKeeper(rules);
-  const unwritten: StoreChange[] = [];
+  const { mirror, flush, skip } = mirrorOf(world);
   const overrunEnds: ChainState[] = [];
   let top = genesisChain(rules);
   let nonce = 1n;
   world.checker.onNewHeight.push((effect) => {
-    const blocks = effect.blocks.filter(({ header }) => header.height > top.header.height);
-    unwritten.push(...keeper.changes([{ ...effect, blocks }]));
     top = effect.chain;
     if (effect.overrun.length > 0) overrunEnds.push(top);
   });
-  const flush = () => mirror.batch(unwritten.splice(0), { durable: true });
 
   /** Runs for a while, with a job and a request to change the seats every few seconds. */
   const work = (ms: number): void => {
@@ -84,29 +69,6 @@ function scene(seed: number, machine = realMachine) {
       firstServedHeight: () => Infinity,
       signal: new AbortController().signal,
     });
-  };
-  /** Restarts a node from a snapshot. Like a real node, it keeps its votes and statements. */
-  const skip = async (node: SimNode, chain = top): Promise<number> => {
-    world.bury(node);
-    await flush();
-    const store = openMemoryStore();
-    await copySnapshot(serving(mirror, chain), store, rules);
-    const { final, finalCertificate, jobs, beacons } = await readKept(store, 'memory');
-    const { view, height } = final!.header;
-    const { votes, certificates, blocks } = node.disk;
-    Object.assign(node.disk, {
-      final,
-      finalCertificate,
-      beacons,
-      firstHeight: height + 1,
-      jobs: new Map(jobs.map((signed) => [hex(jobId(signed.job)), signed])),
-      votes: votes.filter((one) => one.view > view),
-      certificates: certificates.filter((one) => one.view >= view),
-      blocks: blocks.filter(({ header }) => header.view > view),
-    });
-    world.checker.jumped(node.seat, final!);
-    world.raise(node);
-    return jobs.length;
   };
   const catchesUp = (node: SimNode): boolean => {
     const { height } = top.header;

@@ -9,7 +9,7 @@ import { hasEpochs } from '../../protocol/ledger/epochs/epoch-change.ts';
 import type { Genesis } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty, Effect } from '../../protocol/replica/effect.ts';
-import type { Input, Topic } from '../../protocol/replica/input.ts';
+import type { Input, LaneOutcome, Topic } from '../../protocol/replica/input.ts';
 import { isCollectorSize } from '../../protocol/replica/presence.ts';
 import { routeReviewMs } from '../../protocol/replica/routes.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
@@ -23,7 +23,6 @@ import { type SimulatedNetwork, simulatedNetwork } from './network.ts';
 import { Processor } from './processor.ts';
 import { type Chance, chance } from './random.ts';
 import { Routing, randomLinks } from './routing.ts';
-import type { TaskRunner } from './tasks.ts';
 import { type Partition, type Transport, transport } from './transport.ts';
 import type { Weather } from './weather.ts';
 
@@ -62,12 +61,12 @@ export type Plan = {
   /** About how many connections each machine has for directed messages. Default: 32. */
   readonly peers?: number;
   /** Runs the lanes of machines and tables. */
-  readonly runTask?: TaskRunner;
+  readonly runTask?: (duty: Duty, lie: Lie | null, machine: number) => LaneOutcome;
   /**
    * The milliseconds of processor time that a lane takes. If it is set, each machine has one processor,
    * which its lanes share.
    */
-  readonly workMs?: (duty: Duty) => number;
+  readonly workMs?: (duty: Duty, machine: number) => number;
 };
 
 /** How a seat with this role falsifies its lane results. */
@@ -387,10 +386,10 @@ export class World {
           const outcome =
             effect.duty.task === undefined
               ? simulateLane(effect.duty, behaviour, lie)
-              : this.#plan.runTask!(effect.duty, lie);
+              : this.#plan.runTask!(effect.duty, lie, node.seat);
           this.#step(node, { kind: 'executed', now: this.#clock(node), key, outcome });
         };
-        const workMs = this.#plan.workMs?.(effect.duty);
+        const workMs = this.#plan.workMs?.(effect.duty, node.seat);
         if (workMs === undefined) this.#during(node, behaviour.runMs ?? executionMs, finish);
         else this.processors[node.seat]!.run(key, workMs, finish);
         return;
