@@ -14,6 +14,7 @@ import { unpricedGroup } from '../../../node/program/local-table.ts';
 import { checkedLine } from '../../../node/verifier/tables/batch.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import type { GroupLog, GroupResult } from '../../../protocol/table/encoding/orders.ts';
+import { toldTerms } from '../../../protocol/table/encoding/orders.ts';
 import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { versions } from './probed-network.ts';
@@ -47,7 +48,12 @@ export function groupOfCalls(state: MemoryState, calls: readonly GroupCall[]): G
   const start = { table: zeroAddress, root: view.root, version, timeMs };
   const { terms, orders } = unpricedGroup(
     { ...start, writer: owner, program: emptyTableList.cid, fuel },
-    { owners: [owner], createdMs, rules: versions.rules, room: largeOrderLimits.rowBytes },
+    {
+      owners: [owner],
+      createdMs,
+      ...toldTerms(versions.rules, false),
+      room: largeOrderLimits.rowBytes,
+    },
     packs.map((pack) => ({
       lines: utf8(pack.map(lineOf).join('')),
       fuelMax: largeOrderLimits.fuel,

@@ -111,7 +111,7 @@ type Setting = {
   /** The host starts without any row, and fetches what it lacks. */
   readonly isRemote?: boolean;
   readonly separator?: string | null;
-  readonly terms?: Partial<TransactionTerms>;
+  readonly terms?: Partial<Omit<TransactionTerms, 'rules' | 'isSealed'>>;
   readonly explains?: boolean;
   /** Whether the holders answer these queries. */
   readonly provides?: (queries: readonly TrieQuery[]) => boolean;
