@@ -1,9 +1,8 @@
-/** The state transition of the demo: a bulk batch that pays interest, and what each lane did with it. */
+/** The bulk batch of the demo, which pays interest, and what each lane did with it. */
 
 import { assert } from '../../../protocol/assert.ts';
 import type { TransitionStep } from '../../api-schema/lane-views.ts';
 import { buildExample } from '../../authoring/load-program.ts';
-import { defaultLossExponent } from '../../base/defaults.ts';
 import type { TransitionSplit } from '../../client/split/shapes.ts';
 import { partsOf } from '../../client/split/shapes.ts';
 import { transitionSplit } from '../../client/split/transition.ts';
@@ -11,16 +10,15 @@ import { openSession, tableAccountOf } from '../../client/tables/tables.ts';
 import type { Context } from '../frame/command.ts';
 import type { JobConnection } from '../job/embedded-network.ts';
 import { validatorsOf } from '../table/split-lines.ts';
-import { expectEqual, verifyOffline } from './check.ts';
+import { accountKey, openingCents, tableTerms } from './accounts.ts';
+import { type CheckedRow, checkRow } from './check.ts';
 
 /** Enough rows and messages for more parts than there are lanes (Z12). */
 const accountCount = 2_400;
-const openingCents = 10_000;
 /** The bank pays one percent. */
 const closingCents = 10_100;
 /** Given limits save the local trial run that would estimate them. */
 const batchLimits = { fuel: 2n ** 20n, budget: 1_000_000n };
-const tableTerms = { lossExponent: defaultLossExponent, adversary: 'max' } as const;
 
 /** One lane of one of the transition's jobs, in the released form of `demo --json`. */
 type DemoLane = {
@@ -36,7 +34,7 @@ type DemoLane = {
   readonly outvoted: readonly number[];
 };
 
-export type DemoTransition = {
+export type DemoTransition = CheckedRow & {
   readonly accounts: number;
   readonly rootBefore: string;
   readonly lanes: readonly DemoLane[];
@@ -45,17 +43,12 @@ export type DemoTransition = {
   readonly loss: string;
   /** What the verifier says about the error bound. */
   readonly guarantee: string;
-  readonly row: { readonly key: string; readonly value: unknown; readonly verdict: string };
-  /** The verdict on the row's proof with one byte changed. */
-  readonly tampered: { readonly verdict: string; readonly code: string | null };
 };
-
-const accountKey = (number: number): string => `acct-${`${number + 1}`.padStart(4, '0')}`;
 
 export async function runTransition(
   { node, keys, signal }: JobConnection,
   context: Context,
-): Promise<{ transition: DemoTransition; split: TransitionSplit }> {
+): Promise<DemoTransition> {
   const accounts = Array.from({ length: accountCount }, (_, number) => accountKey(number));
   const session = await openSession({ node, keys, signal });
   const tables = tableAccountOf(session);
@@ -71,26 +64,17 @@ export async function runTransition(
   const split = await transitionSplit(session, tables.address('bank'), applied.number);
   assert(split.verified, 'the node has all jobs of the transition');
 
-  const key = accounts[0]!;
-  const { value, root, proof } = await tables.get('bank', key);
-  const balance = JSON.stringify(value);
-  expectEqual('the root of the proof', root, applied.root);
-  expectEqual(`the row ${key}`, balance, JSON.stringify({ cents: closingCents }));
-  const honest = await verifyOffline(proof, context);
-  expectEqual('the verdict on the row', honest.verdict, 'verified');
-  const { verdict, code } = await verifyOffline(withChangedBalance(proof, key), context);
-  expectEqual('the verdict on the changed row', verdict, 'refuted');
-  const transition = {
+  const known = { key: accountKey(0), root: applied.root, cents: closingCents };
+  const checked = await checkRow(await tables.get('bank', known.key), known, context);
+  return {
     accounts: before.rows,
     rootBefore: before.root,
     lanes: lanesOf(split),
     rootAfter: applied.root,
     loss: before.loss,
     guarantee: split.guarantee,
-    row: { key, value, verdict: honest.verdict },
-    tampered: { verdict, code },
+    ...checked,
   };
-  return { transition, split };
 }
 
 function lanesOf({ jobs }: TransitionSplit): readonly DemoLane[] {
@@ -104,14 +88,4 @@ function lanesOf({ jobs }: TransitionSplit): readonly DemoLane[] {
       outvoted: validatorsOf(lane, ['dissenting']),
     })),
   );
-}
-
-/** A copy of a row's proof in which the balance begins with a 9. */
-function withChangedBalance(proof: Uint8Array, key: string): Uint8Array {
-  const copy = Buffer.from(proof);
-  const lineStart = `["${key}",{"cents":`;
-  const at = copy.indexOf(lineStart);
-  assert(at >= 0, 'a proof contains its row');
-  copy.write('9', at + lineStart.length);
-  return new Uint8Array(copy);
 }

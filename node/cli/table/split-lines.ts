@@ -66,13 +66,11 @@ function partsText(job: JobSplit, lane: number): string {
   return parts.map(partName).join(', ') || (isSplitGroup(job) ? 'some' : 'all');
 }
 
-export function splitLines({
-  rootBefore,
-  jobs,
-  rootAfter,
-  guarantee,
-  caveat,
-}: TransitionSplit): readonly string[] {
+/** @param explain - The sentences about a job, which follow the table. */
+export function splitLines(
+  { rootBefore, jobs, rootAfter, guarantee, caveat }: TransitionSplit,
+  explain: (job: JobSplit) => readonly string[] = groupLines,
+): readonly string[] {
   const columns = Object.entries(statusColumns).filter(([, statuses]) =>
     jobs.some(({ lanes }) => lanes.some((lane) => validatorsOf(lane, statuses).length > 0)),
   );
@@ -99,7 +97,7 @@ export function splitLines({
   });
   const inner = [
     ...(rows.length === 0 ? [] : table([header, ...rows]).split('\n')),
-    ...jobs.flatMap(groupLines),
+    ...jobs.flatMap((job) => explain(job)),
     ...(caveat === null ? [] : [caveat]),
   ];
   return [
