@@ -12,7 +12,6 @@ const sources = projectFiles(
   'test/integration/jobs/sql.whole.test.ts',
   'test/integration/jobs/attest.whole.test.ts',
   'test/support/attest/scenario.ts',
-  'test/node/cli/frame/saved-options.test.ts',
 ).map(readPage);
 
 /** Comments do not count, and neither do tests that only `test:long` runs. */

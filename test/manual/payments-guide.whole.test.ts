@@ -22,8 +22,9 @@ test('a back end on a closed network applies a payment once', { timeout: 480_000
     ANWANSI_API: `http://127.0.0.1:${firms.a!.apiPort}`,
     PORT: `${await freePort()}`,
   });
-  // The second block prepares a development network.
-  const [project, , ...blocks] = blocksOf('docs/guides/payments.md');
+  const [project] = blocksOf('docs/start/first-transaction.md');
+  // The first block prepares a development network.
+  const [, ...blocks] = blocksOf('docs/guides/payments.md');
   await terminal.follow([project!]);
   for (const name of ['jobs.key', 'trust.json']) copyFileSync(path(name), terminal.at(name));
   const firstUse = blocks.findIndex(({ label }) => label === 'server.mjs') + 1;

@@ -29,7 +29,9 @@ const table = (line: string) =>
 
 test('a table is created, proved, queried and restored', async () => {
   expect(devFlags(paymentsGuide)).toContain(devFlags(tablesGuide));
-  expect(await followWithEdits(terminal, blocksOf(tablesGuide))).toBeGreaterThanOrEqual(12);
+  const [project] = blocksOf('docs/start/first-transaction.md');
+  const blocks = [project!, ...blocksOf(tablesGuide)];
+  expect(await followWithEdits(terminal, blocks)).toBeGreaterThanOrEqual(12);
   expect((await table('get shop accounts:ama')).out).toContain('"cents":9800');
   expect((await table('list')).out).toContain('shop');
 });

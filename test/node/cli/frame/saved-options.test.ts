@@ -14,7 +14,7 @@ const HOME = mkdtempSync(join(tmpdir(), 'anwansi-home-'));
 afterAll(() => rmSync(HOME, { recursive: true }));
 const folder = join(HOME, '.config/anwansi');
 mkdirSync(folder, { recursive: true });
-const example = `${codeBlock('docs/start/install.md', 'toml')}token_file = "token"\n`;
+const example = `${codeBlock('docs/reference/command-line.md', 'toml')}token_file = "token"\n`;
 
 const text = { kind: 'text', placeholder: 'TEXT', describe: 'An option.' } as const;
 const show = defineCommand({
