@@ -62,6 +62,7 @@ async function measure(template: 'table' | 'web', runs: number): Promise<Row[]> 
   }
 }
 
+/** The goal is two seconds from a save to the installed program. */
 export const devLoop: Benchmark = {
   name: 'devLoop',
   question: 'How long does `npm run dev` take from a save to the installed program?',

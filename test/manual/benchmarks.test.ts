@@ -4,10 +4,11 @@ import { expect, test } from 'vitest';
 import { readPage } from '../support/manual/page.ts';
 
 function unsupportedFigures(page: string): string[] {
-  const headlines = [...page.matchAll(/^\|(.*\*\*.*)\| \[(\w+)\]\(#\w+\) \|$/gm)];
+  const headlines = [...page.matchAll(/^\|(.*\*\*.*)\| \[(.+)\]\(#[\w-]+\) \|$/gm)];
   expect(headlines.length).toBeGreaterThan(5);
-  return headlines.flatMap(([, cells, name]) => {
-    const table = page.split(`<!-- figures: ${name} -->`)[1]?.split('<!-- end -->')[0] ?? '';
+  return headlines.flatMap(([, cells, heading]) => {
+    const section = page.split(`### ${heading}\n`)[1] ?? '';
+    const table = /<!-- figures: .*?<!-- end -->/s.exec(section)?.[0] ?? '';
     return [...cells!.matchAll(/\*\*(.*?)\*\*/g)]
       .map(([, figure]) => figure!)
       .filter((figure) => !table.includes(` ${figure} `));

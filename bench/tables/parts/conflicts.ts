@@ -71,10 +71,10 @@ async function conflictRow(
     what: `calls that run twice: ${what}`,
     unit: '%',
     figure: spread(shares),
-    note: 'goal: under 5',
   };
 }
 
+/** The goal is that under 5% of the calls run twice. */
 export async function conflictRows(runs: number): Promise<Row[]> {
   const { state, table } = await openInMemory(template);
   await table.setSettings({ percent: 1 });

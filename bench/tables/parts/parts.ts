@@ -104,7 +104,6 @@ async function openLoaded(
 /** @throws if the probe has not switched splitting off */
 async function compare(
   what: string,
-  goal: number,
   runs: number,
   { on, off }: LoadedTable,
 ): Promise<Row> {
@@ -113,15 +112,16 @@ async function compare(
     throw new Error('a group was split although splitting was off');
   const merged = totalOf(on.runs, 'mergedCalls');
   const percent = Math.round((100 * merged) / (merged + totalOf(on.runs, 'serialCalls')));
-  return { ...row!, note: `goal: ${goal}; ${percent}% of calls split` };
+  return { ...row!, note: `${percent}% of calls split` };
 }
 
-function sixValidators(kind: WorkloadKind, goal: number, ms: number, on?: Splitting): Section {
+/** The goals are ratios of 2 for the loop, and 1.3 for TPC-C, which misses it. */
+function sixValidators(kind: WorkloadKind, ms: number, on?: Splitting): Section {
   return (effort, { measured }) =>
     withCleanup(async (cleanup) => {
       const table = await openLoaded(await openProbedNetwork(cappedSix, cleanup), kind, ms, on);
       const what = `six capped validators, ${kind.name}`;
-      const row = await compare(on ? `${what}, ${on}` : what, goal, effort.runs(3), table);
+      const row = await compare(on ? `${what}, ${on}` : what, effort.runs(3), table);
       const fixed = await table.fixedCosts();
       await table.check();
       measured.push({ what, kind, fixed, on: table.on, off: table.off });
@@ -129,11 +129,13 @@ function sixValidators(kind: WorkloadKind, goal: number, ms: number, on?: Splitt
     });
 }
 
+/** The goal is a ratio of 1.3, which is missed. */
 const oneSeat: Section = async (effort, findings) => {
   findings.loneSeat = await loneSeatRow(effort.runs(3));
-  return { rows: [{ ...findings.loneSeat, note: 'goal: 1.3' }] };
+  return { rows: [findings.loneSeat] };
 };
 
+/** The goal is a ratio of at least 0.9, which the loop narrowly misses. */
 const fourValidators: Section = (effort) =>
   withCleanup(async (cleanup) => {
     const network = await openProbedNetwork({ seats: 4, cores: [] }, cleanup);
@@ -141,7 +143,7 @@ const fourValidators: Section = (effort) =>
     const { payments, tpcc, loop, conflictingLoop } = workloads;
     for (const kind of [payments, tpcc, loop, conflictingLoop]) {
       const table = await openLoaded(network, kind, 0.75 * roundMs);
-      rows.push(await compare(`four validators, ${kind.name}`, 0.9, effort.runs(3), table));
+      rows.push(await compare(`four validators, ${kind.name}`, effort.runs(3), table));
       await table.check();
     }
     return { rows };
@@ -229,8 +231,8 @@ const capacity: Section = async (_, { measured, loneSeat }) => {
 
 const sections: Readonly<Record<string, Section>> = {
   // A group of the loop takes seven seconds without splitting.
-  loop: sixValidators(workloads.loop, 2, 2 * roundMs),
-  tpcc: sixValidators(workloads.tpcc, 1.3, roundMs, 'forced'),
+  loop: sixValidators(workloads.loop, 2 * roundMs),
+  tpcc: sixValidators(workloads.tpcc, roundMs, 'forced'),
   conflicts: async (effort) => ({ rows: await conflictRows(effort.runs(5)) }),
   cores: oneSeat,
   uncapped: fourValidators,
