@@ -6,7 +6,8 @@ import { describe, expect, test } from 'vitest';
 import { hex, joinBytes, utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
-import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { blobCid, listBlob } from '../../../protocol/merkle/blob.ts';
+import { unpaced } from '../../../protocol/pace.ts';
 import {
   groupLogCodec,
   groupResultCodec,
@@ -18,14 +19,25 @@ import { recordLane, runGroup } from '../../../protocol/table/group.ts';
 import type { PartsRequest } from '../../../protocol/table/host.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { numberedLines } from '../../../protocol/table/messages.ts';
-import { divide, partCountMax, partsOfLane } from '../../../protocol/table/parts/division.ts';
+import {
+  countCalls,
+  divide,
+  partCountMax,
+  partsOfLane,
+} from '../../../protocol/table/parts/division.ts';
 import {
   GroupParts,
   type PartSource,
   partsBytesMax,
 } from '../../../protocol/table/parts/group-parts.ts';
-import { piecesOfValue, recordsOfParts } from '../../../protocol/table/parts/lane-value.ts';
+import {
+  piecesOfValue,
+  recordsOfParts,
+  writeLaneValue,
+} from '../../../protocol/table/parts/lane-value.ts';
 import { isWorthSplitting } from '../../../protocol/table/parts/policy.ts';
+import { Profiler } from '../../../protocol/table/parts/profile.ts';
+import { reusing } from '../../../protocol/table/parts/record.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { rounds } from '../../support/effort.ts';
 import { groupOf } from '../../support/spec/group-vectors.ts';
@@ -190,6 +202,16 @@ describe('the division', () => {
     expect(divide(orders)).toMatchObject({ calls: 16, sizes: [8, 8] });
   });
 
+  test('leaves out an order of steps', () => {
+    const order = orderOfSteps(separateLines(16));
+    expect(countCalls([order, { ...order, entry: 'step' } as TableOrder]).counts).toEqual([16, 0]);
+  });
+
+  test('stops counting at one more call than it allows, in all orders together', () => {
+    const order = orderOfSteps([], { lines: new Uint8Array(40_000).fill(10) });
+    expect(countCalls([order, order, order]).counts).toEqual([40_000, 25_537, 0]);
+  });
+
   test('gives each part to one lane, and the fewest to lane 0', () => {
     expect([0, 1, 2].map((lane) => partsOfLane(5, 3, lane))).toEqual([[2], [1, 4], [0, 3]]);
   });
@@ -217,6 +239,49 @@ describe('the profile', () => {
     expect([result.profile!.conflicts, merge.calls]).toEqual([conflicts, conflicts]);
   });
 
+  /** The profile of calls that each have a part, and read and write these keys. */
+  function profileOf(...calls: [part: number, reads: unknown[], writes: string[]][]) {
+    const profiler = new Profiler();
+    const footprints = calls.map(([, reads, writes]) => JSON.stringify([1, reads, writes]));
+    unpaced(profiler.add(Uint8Array.from(calls.map(([part]) => part)), footprints));
+    return unpaced(profiler.finish())!;
+  }
+
+  test('counts a read of its own part only after another part has written the key too', () => {
+    const conflictsWith = (part: number) =>
+      profileOf(
+        [0, [], ['a']],
+        [0, ['a'], []],
+        [part, [], ['a']],
+        [0, ['a'], []],
+        [part, [], ['a']],
+      ).conflicts;
+    expect([0, 1].map(conflictsWith)).toEqual([0, 1]);
+  });
+
+  test('ranks keys by their conflicts, and then in key order', () => {
+    const readers = [...'cbaddb'].map((key): [number, string[], string[]] => [1, [key], []]);
+    const { keys } = profileOf([0, [], [...'abcd']], ...readers);
+    expect(keys.map(({ key, count }) => key + count)).toEqual(['b2', 'd2', 'a1']);
+  });
+
+  test('compares a range with 64 keys that have its prefix, up to its last row', () => {
+    const own = (count: number) => Array.from({ length: count }, (_, at) => `q/a${at}`);
+    const conflicts = (before: number, key: string, last: string | null) =>
+      profileOf([1, [], [key]], [0, [], own(before)], [0, [['q/', 'q/', last]], []]).conflicts;
+    expect([conflicts(63, 'q/b', null), conflicts(64, 'q/b', null)]).toEqual([1, 0]);
+    expect([conflicts(0, 'q/b', 'q/b'), conflicts(0, 'q/b', 'q/a')]).toEqual([1, 0]);
+    expect(conflicts(0, 'r/b', null)).toBe(0);
+  });
+
+  test('is told to the host', () => {
+    const host = hostOf();
+    const told: unknown[] = [];
+    host.onParts = () => ({ records: [], noteProfile: (profile) => void told.push(profile) });
+    const { profile } = host.run(runGroup({ terms, orders: [orderOfSteps(separateLines(16))] }));
+    expect(told).toEqual([profile]);
+  });
+
   test('names the three keys that cause most conflicts, and only from rules 7', () => {
     const keys = 'aaaabbbcccdd'.split('').map((letter) => `q/${letter}`);
     const steps = (at: number): Step[] =>
@@ -238,7 +303,9 @@ describe('the profile', () => {
   test.each([
     [{}, 32, 2, true],
     [{}, 15, 2, false],
+    [{}, 16, 2, true],
     [{}, 32, 1, false],
+    [{ fuel: 2n ** 40n }, 32, 1, false],
     [{ conflicts: 26 }, 32, 2, false],
     [{}, 101, 2, false],
     [{ conflicts: 5 }, 500, 2, true],
@@ -335,11 +402,36 @@ describe('records of others', () => {
     expect([merged.value, merged.merge.calls]).toEqual([serial.value, 8]);
   });
 
+  test('have no empty piece after a full one', () => {
+    const pieceCount = (length: number) =>
+      piecesOfValue(hostOf().run(writeLaneValue(['a'.repeat(length - 1)])))!.length;
+    expect([2 ** 18, 2 ** 18 + 1].map(pieceCount)).toEqual([1, 2]);
+  });
+
+  test.each([
+    ['[0,"",[]]', 'ok'],
+    ['[5,"",[["a","61"]]]', 'ok'],
+    ['[6,"",[]]', 'failed'],
+    ['[5,"",[["a","62"]]]', 'failed'],
+    ['[5,"",[["a","61",0]]]', 'failed'],
+    ['[5,"",[["a","61"],null]]', 'failed'],
+    ['[5,"",[["refused","61"]]]', 'failed'],
+  ])('replace a failing call with a limit of 5, if the line is %s: %s', (line, kind) => {
+    const call = reusing(line, hex, () => ({ kind: 'failed', class: 'trap' }));
+    const read = (request: Uint8Array) => (request.length === 3 ? utf8('a') : null);
+    expect(call(utf8(''), 5n, read).kind).toBe(kind);
+  });
+
   test('are not found in a value or in pieces of another form', () => {
     const cid = blobCid(utf8('a'));
     const values = [Uint8Array.of(0), new Uint8Array(36), joinBytes(new Array(65).fill(cid))];
     expect(values.map(piecesOfValue)).toEqual([null, null, null]);
     expect(piecesOfValue(cid)).toEqual([cid]);
+    expect(piecesOfValue(joinBytes(new Array(64).fill(cid)))).toHaveLength(64);
+    expect(piecesOfValue(joinBytes([cid, listBlob([]).cid]))).toBe(null);
+    const withSecond = (bytes: number) =>
+      unpaced(recordsOfParts([utf8('\n'), utf8(`${'a'.repeat(bytes - 1)}\n`)], [2]))?.length;
+    expect([2 ** 18, 2 ** 18 + 1].map(withSecond)).toEqual([1, undefined]);
     for (const piece of [Uint8Array.of(255, 10), utf8(`${'a'.repeat(2 ** 18)}\n`)])
       expect(new TableHost().run(recordsOfParts([piece], [1]))).toBe(null);
   });

@@ -128,6 +128,11 @@ describe('a stream', () => {
     });
   });
 
+  test.each([1, 10 ** 15 - 1])('can begin at 1 and end at %i', (last) => {
+    const { written } = run('>["s","a"] <1', { s: { first: 1, last } });
+    expect(written.s).toEqual({ first: 1, last: last + 1 });
+  });
+
   test.each([
     [null],
     [5],

@@ -6,7 +6,11 @@ import type { Action } from '../../../../protocol/account/transaction.ts';
 import { total } from '../../../../protocol/big-integers.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { presentPrice } from '../../../../protocol/ledger/accounts/transaction-price.ts';
-import { voteBurst } from '../../../../protocol/ledger/epochs/limit-motions.ts';
+import {
+  electorateOf,
+  limitProposals,
+  voteBurst,
+} from '../../../../protocol/ledger/epochs/limit-motions.ts';
 import { motionLifeMs } from '../../../../protocol/ledger/epochs/motion-store.ts';
 import { type Genesis, tokensMax } from '../../../../protocol/ledger/genesis.ts';
 import { limitsOf } from '../../../../protocol/ledger/limits.ts';
@@ -125,6 +129,18 @@ test.each(seedsUpTo(rounds(8)))('exactly the changes of a quorum pass (seed %i)'
     expect([limits().passed, balance()]).toEqual([model.passed, model.issued]);
   }
   expect(model.passed).toBeGreaterThan(0);
+});
+
+test('the open proposals have the seats that have voted for each', () => {
+  const { world, state, vote, issue } = scene(funded());
+  vote([0, 1], issue(5n));
+  vote([2], issue(6n));
+  expect(
+    limitProposals(state(), electorateOf(state(), world.genesis), world.tip.header.timeMs),
+  ).toEqual([
+    { change: issue(5n), seats: 2 },
+    { change: issue(6n), seats: 1 },
+  ]);
 });
 
 test('a vote ends after seven days', () => {

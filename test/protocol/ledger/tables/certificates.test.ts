@@ -11,11 +11,14 @@ import {
   type CertifiedResult,
   fitsStatement,
   type SignedStatement,
+  type VoteAnswer,
 } from '../../../../protocol/job/statement.ts';
+import { assembleAbstention, assembleClaim } from '../../../../protocol/lane/certified/assemble.ts';
 import { laneVote } from '../../../../protocol/lane/certified/certificate.ts';
+import { enoughPrefix } from '../../../../protocol/lane/certified/lane.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { type Genesis, quickParameters } from '../../../../protocol/ledger/genesis.ts';
-import { laneKindOf } from '../../../../protocol/ledger/job-record.ts';
+import { firstWindowMs, laneKindOf } from '../../../../protocol/ledger/job-record.ts';
 import { certifiedWork } from '../../../../protocol/ledger/jobs/certified.ts';
 import { certifiedLaneSeatsMax } from '../../../../protocol/ledger/jobs/certified-draw.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
@@ -437,6 +440,96 @@ describe('a certificate', () => {
   });
 });
 
+describe('the votes of seven seats', () => {
+  type Said = AbstainClass | 'truth' | 'lie';
+
+  /** The places in the order of the voters and dissenters, in the certificate that these answers make. */
+  function assembled(lane: ScriptedLane, said: readonly Said[]) {
+    const { rules, draw } = lane;
+    const votes = new Map(
+      said.map((one, place) => {
+        const seat = rules.order[place]!;
+        const answer: VoteAnswer =
+          one === 'truth' || one === 'lie'
+            ? lane.answer(seat, one === 'lie' ? 'value' : null)
+            : { kind: 'abstain', class: one };
+        return [seat, { answer, signature: lane.signature(seat, answer) }];
+      }),
+    );
+    const result =
+      assembleClaim(rules, draw, votes, lane.result()) ?? assembleAbstention(rules, votes);
+    if (result === null) return null;
+    expect(codesOf(lane.certificate(result))).toEqual([]);
+    return [result.voters, result.kind === 'claim' ? result.dissents : []].map((listed) =>
+      listed.map(({ seat }) => rules.order.indexOf(seat)).join(''),
+    );
+  }
+
+  test('make a certificate of the earliest that are enough, with its dissents', () => {
+    begin(7);
+    const { lane } = orderGroup();
+    const cases: [readonly Said[], string[] | null][] = [
+      [
+        ['truth', 'truth', 'truth'],
+        ['012', ''],
+      ],
+      [['truth', 'lie', 'truth', 'timeout'], null],
+      [
+        ['lie', 'truth', 'timeout', 'truth', 'truth', 'truth', 'lie'],
+        ['134', '06'],
+      ],
+      [
+        ['lawless', 'timeout', 'lawless', 'truth', 'lawless', 'lawless'],
+        ['024', ''],
+      ],
+      [
+        ['truth', 'killed', 'lawless', 'killed', 'timeout', 'killed', 'killed'],
+        ['12345', ''],
+      ],
+      [['truth', 'killed', 'lawless', 'killed', 'timeout'], null],
+    ];
+    for (const [said, places] of cases) expect(assembled(lane, said), `${said}`).toEqual(places);
+  });
+
+  test('need a longer prefix of the order for each seat to spare', () => {
+    const rules = { order: [6, 5, 4, 3, 2, 1, 0], needed: () => 3 };
+    const lengths = [0, 1, 4].map((extra) => enoughPrefix(rules, (seat) => seat !== 5, extra));
+    expect(lengths).toEqual([4, 5, null]);
+  });
+
+  test('earn a whole execution each if they agree and are paid, and otherwise nothing', () => {
+    begin(7);
+    const { lane } = orderGroup();
+    const { order } = lane.rules;
+    const result = lane.votedBy(order.slice(1, 4));
+    const [closed] = close(
+      lane,
+      result,
+      skipUntil((seat) => seat === order[3]),
+    ).certified!;
+    expect(closed!.slots.map(({ isPaid }) => isPaid)).toEqual([false, true, true, false]);
+    expect(certifiedWork(closed!, lane.rules)).toEqual(
+      order.slice(1, 3).map((seat) => ({ seat, fuel: result.claim.mapFuel })),
+    );
+  });
+});
+
+test('a gather lives as long as the commit windows of all its waves', () => {
+  begin();
+  world.step([0, world.request(table, [deposit()])]);
+  const { record } = scriptedLanes(world)[0]!;
+  const windows = 1 + 2 + 4 + 8 * (record.waves - 3);
+  expect(record.lifeMs).toBe(windows * firstWindowMs(record, 1, quickParameters));
+});
+
+test('a certificate is refused if its sender is not a seat', () => {
+  begin();
+  const { lane } = orderGroup();
+  const { statement, signature } = lane.certificate(lane.votedBy(lane.rules.order.slice(0, 2)));
+  expect(codesOf({ statement: { ...statement, seat: 4 }, signature })).toHaveLength(1);
+  expect(lane.rules.isSigned({ ...statement, seat: 4 }, signature)).toBe(false);
+});
+
 describe('abstentions of seven seats', () => {
   test.each<[readonly AbstainClass[], string | null, boolean]>([
     [['inadmissible', 'inadmissible'], null, false],
@@ -554,6 +647,23 @@ describe('a group that nobody finishes', () => {
       pays,
     ]);
   });
+});
+
+test('an order that has never been in a group can be canceled while another waits in a half', () => {
+  begin();
+  for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
+  world.step([1, world.order(table, [deposit()])], [1, world.order(table, [deposit()])]);
+  world.stepMs = 4_000;
+  for (
+    let count = 0;
+    count < 200 && world.orders(table).group().get()?.orders.length !== 1;
+    count++
+  )
+    world.step();
+  const later = world.order(table, [deposit()]);
+  const cancel = { kind: 'cancel', table, writer: world.address(1), tag: later.tag } as const;
+  expect(world.step([1, later], [1, cancel])).toEqual([null, null]);
+  expect(endOf(world.outcome(1, later)!.record)).toBe('TABLE_CANCELLED');
 });
 
 test('a transition goes on through a switch from rules 6, whichever of its jobs is running', () => {

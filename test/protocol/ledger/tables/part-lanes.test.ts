@@ -9,7 +9,12 @@ import { chooseLaneCount } from '../../../../protocol/ledger/tables/group-lanes.
 import { orderOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { type ScriptedLane, scriptedLanes } from '../../../support/ledger/certified-seats.ts';
 import { linesOf } from '../../../support/tables/model.ts';
-import { type StepLine, separateLines, steppingProgram } from '../../../support/tables/parts.ts';
+import {
+  orderOfSteps,
+  type StepLine,
+  separateLines,
+  steppingProgram,
+} from '../../../support/tables/parts.ts';
 import { endOf, TableWorld } from '../../../support/tables/world.ts';
 
 const heavyLines = separateLines(32, 2 ** 23);
@@ -178,6 +183,19 @@ test.each([
   const order = orderOf(table, world.order(table, [], { entry: 'transact', fuelMax: 1n, lines }));
   expect(chooseLaneCount(cursor, table, [order], { perLane: 2, lanesMax: 3 })).toBe(lanes);
   expect(cursor.load.weight).toBe(weight);
+});
+
+test.each([
+  [192, 3],
+  [193, 1],
+])('lanes of %i seats give a heavy group %i of them', (perLane, lanes) => {
+  const { world, table, write } = begin();
+  write();
+  const cursor = new StateCursor(world.tip.map);
+  cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
+  expect(chooseLaneCount(cursor, table, [orderOfSteps(heavyLines)], { perLane, lanesMax: 3 })).toBe(
+    lanes,
+  );
 });
 
 test('a group whose late draw has fewer lanes than items pays those lanes, and applies each call once', () => {
