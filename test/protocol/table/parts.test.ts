@@ -16,7 +16,7 @@ import {
   toldTerms,
 } from '../../../protocol/table/encoding/orders.ts';
 import { recordLane, runGroup } from '../../../protocol/table/group.ts';
-import type { PartsRequest } from '../../../protocol/table/host.ts';
+import type { GroupPart, PartsRequest } from '../../../protocol/table/host.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { numberedLines } from '../../../protocol/table/messages.ts';
 import {
@@ -35,6 +35,7 @@ import {
   recordsOfParts,
   writeLaneValue,
 } from '../../../protocol/table/parts/lane-value.ts';
+import type { PartTask } from '../../../protocol/table/parts/part.ts';
 import { isWorthSplitting } from '../../../protocol/table/parts/policy.ts';
 import { Profiler } from '../../../protocol/table/parts/profile.ts';
 import { reusing } from '../../../protocol/table/parts/record.ts';
@@ -204,7 +205,8 @@ describe('the division', () => {
 
   test('leaves out an order of steps', () => {
     const order = orderOfSteps(separateLines(16));
-    expect(countCalls([order, { ...order, entry: 'step' } as TableOrder]).counts).toEqual([16, 0]);
+    const steps = { ...order, entry: 'step', hints: undefined } as TableOrder;
+    expect(divide([order, steps])).toMatchObject({ calls: 16, sizes: [8, 8] });
   });
 
   test('stops counting at one more call than it allows, in all orders together', () => {
@@ -274,6 +276,22 @@ describe('the profile', () => {
     expect(conflicts(0, 'r/b', null)).toBe(0);
   });
 
+  test('counts every key that is read, even after the last range that counts', () => {
+    const ranges = new Array(32_769).fill(['z/', 'z/', null]);
+    expect(profileOf([0, [...ranges, 'a'], []]).reads).toBe(32_769);
+  });
+
+  test('is null without calls', () => {
+    expect(unpaced(new Profiler().finish())).toBe(null);
+  });
+
+  test('is the same on a host that does not answer the offer of parts', () => {
+    const host = hostOf();
+    host.onParts = () => undefined as never;
+    const orders = [orderOfSteps(separateLines(16))];
+    expect(host.run(runGroup({ terms, orders }))).toEqual(run(orders, noPart).result);
+  });
+
   test('is told to the host', () => {
     const host = hostOf();
     const told: unknown[] = [];
@@ -326,6 +344,41 @@ test('the parts of a full group cover its last order, and none of those that do 
     );
   const { parts, merge, result } = run([0, 1, 2, 3, 4].map(order), everyPart);
   expect([result.results.length, parts.calls, merge.calls]).toEqual([3, 3 * 192, 0]);
+});
+
+describe('a part', () => {
+  /** The records of the first of two parts, whose task has other limits. */
+  function recordsWith(steps: readonly Step[], limits: Partial<PartTask> = {}): readonly string[] {
+    const host = hostOf();
+    let records: readonly string[] = [];
+    host.onParts = ({ parts: [first] }, record) => {
+      const open: GroupPart['open'] = function* () {
+        const { task, rows } = yield* first!.open();
+        return { task: { ...task, ...limits }, rows };
+      };
+      records = record({ ...first!, open });
+      return { records: [] };
+    };
+    host.run(runGroup({ terms, orders: [orderOfSteps(linesOfSteps(16, () => steps))] }));
+    return records;
+  }
+  const recorded = (records: readonly string[]) => records.filter((line) => line !== '');
+
+  test('has an empty line for each call that does not start, fails, or returns no text', () => {
+    const empty = new Array(8).fill('');
+    expect(recordsWith([], { groupFuel: 0n })).toEqual(empty);
+    for (const verb of ['trap', 'garble']) expect(recordsWith([[verb, '', 0]])).toEqual(empty);
+    expect(recorded(recordsWith([], { groupFuel: 1n }))).toHaveLength(8);
+  });
+
+  test('ends at its limit on the bytes of records, or on those of rows', () => {
+    const bytesOf = (steps: readonly Step[]) => recordsWith(steps).join('').length;
+    const counts = [0, 1].map((less) => recorded(recordsWith([], { bytes: bytesOf([]) - less })));
+    expect(counts.map(({ length }) => length)).toEqual([8, 7]);
+    // The rows of this range are longer than its record.
+    const range: Step[] = [['range', 'p/', 20]];
+    expect(recorded(recordsWith(range, { bytes: bytesOf(range) })).length).toBeLessThan(8);
+  });
 });
 
 describe('a hostile writer', () => {
@@ -400,6 +453,11 @@ describe('records of others', () => {
     }
     const merged = run(orders, (_, part) => byPart.get(part) ?? null);
     expect([merged.value, merged.merge.calls]).toEqual([serial.value, 8]);
+  });
+
+  test('are taken without a comparison by a run that only looks for rows', () => {
+    const call = reusing('[5,"",[["a","62"]]]', null, () => expect.unreachable());
+    expect(call(utf8(''), 5n, () => utf8('a')).kind).toBe('ok');
   });
 
   test('have no empty piece after a full one', () => {

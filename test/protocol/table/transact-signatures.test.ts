@@ -50,6 +50,18 @@ describe.each([
   });
 });
 
+test('a P-256 key has exactly two coordinates, which are below the prime', () => {
+  const prime = 'ffffffff00000001000000000000000000000000ffffffffffffffffffffffff';
+  // The curve has a point with this y and an x of 0.
+  const y = '66485c780e2f83d72433bd5d84a06bb6541c2af31dae871728bf856a174f93f4';
+  const zero = '0'.repeat(64);
+  const check = { kind: 'p256', signature: '01'.repeat(64), message: '' } as const;
+  const verdicts = [zero + y, prime + y, `${zero}${y}00`].map((point) =>
+    isValidSignature({ ...check, publicKey: `04${point}` }, () => true),
+  );
+  expect(verdicts).toEqual([true, false, false]);
+});
+
 describe('a request', () => {
   const allowance = { fuel: 2n ** 33n, bytes: 2 ** 24 };
   const noRows = () => expect.unreachable();

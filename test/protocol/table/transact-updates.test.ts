@@ -128,6 +128,11 @@ describe('a stream', () => {
     });
   });
 
+  test('finds no time in an entry that is not an object', () => {
+    const stored = { s: { first: 1, last: 1 }, [entry(1)]: [{ time: 99 }] };
+    expect(run('-["s",10,3] <1', stored).written[entry(1)]).toBe(null);
+  });
+
   test.each([1, 10 ** 15 - 1])('can begin at 1 and end at %i', (last) => {
     const { written } = run('>["s","a"] <1', { s: { first: 1, last } });
     expect(written.s).toEqual({ first: 1, last: last + 1 });
@@ -148,6 +153,7 @@ describe('a stream', () => {
   test.each<[string, (number | null)[], number]>([
     ['nothing without entries', [], 0],
     ['nothing if the oldest entry is kept', [10, 10], 0],
+    ['its only entry', [1], 1],
     ['no more than its limit', [1, 2, 9, 9], 3],
     ['no more than the stream has', [1, 9], 2],
     ['one entry if the third is kept', [1, 2, 10], 1],

@@ -8,8 +8,10 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { presentPrice } from '../../../../protocol/ledger/accounts/transaction-price.ts';
 import {
   electorateOf,
+  feeBounds,
   limitProposals,
   voteBurst,
+  voteOnLimits,
 } from '../../../../protocol/ledger/epochs/limit-motions.ts';
 import { motionLifeMs } from '../../../../protocol/ledger/epochs/motion-store.ts';
 import { type Genesis, tokensMax } from '../../../../protocol/ledger/genesis.ts';
@@ -143,6 +145,23 @@ test('the open proposals have the seats that have voted for each', () => {
   ]);
 });
 
+test('the life of a vote and the pause of an owner end at their exact millisecond', () => {
+  const { world, state, vote } = scene(funded());
+  const change = fee(2n);
+  expect(vote(Array(voteBurst.countMax).fill(0), change)).toEqual([]);
+  const { timeMs } = world.tip.header;
+  const openAt = (ms: number) =>
+    limitProposals(state(), electorateOf(state(), world.genesis), timeMs + ms).length;
+  expect([motionLifeMs - 1, motionLifeMs].map(openAt)).toEqual([1, 0]);
+  const motion = { kind: 'motion', number: 1, change } as const;
+  const voteAt = (ms: number) =>
+    voteOnLimits(state(), keyOf(world, 0), motion, world.rules, { height: 1, timeMs: timeMs + ms });
+  expect([voteBurst.pauseMs - 1, voteBurst.pauseMs].map(voteAt)).toEqual([
+    'MOTION_TOO_OFTEN',
+    null,
+  ]);
+});
+
 test('a vote ends after seven days', () => {
   for (const [waitMs, tokens] of [
     [motionLifeMs - 60_000, 5n],
@@ -216,6 +235,11 @@ describe('the bounds', () => {
     expect(balance(0)).toBeGreaterThan(room);
   });
 
+  test('name the only fee of a network that has none', () => {
+    const { genesis } = funded({ leastFee: 0n, contracts: 'none', epochMs: 0 });
+    expect(feeBounds(genesis)).toEqual({ min: 0n, max: 0n });
+  });
+
   test('never lower the space for tables', () => {
     const { vote, limits } = scene(funded({ admits: false, tableBytes: 100 }));
     expect([vote([0], space(99)), vote([0], space(100))]).toEqual([outside, outside]);
@@ -233,6 +257,12 @@ describe('the bounds', () => {
     for (const tokens of within)
       expect([vote(quorum, fee(tokens)), limits().leastFee]).toEqual([[], tokens]);
   });
+});
+
+test('the event of a new fee names it', () => {
+  const { world, vote } = scene(funded());
+  vote(quorum, fee(2n));
+  expect(world.events.at(-1)).toMatchObject([{ details: { number: 1, kind: 'fee', tokens: '2' } }]);
 });
 
 test('a new fee applies from the next item, to transactions and jobs', () => {

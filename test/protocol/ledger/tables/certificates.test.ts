@@ -20,7 +20,11 @@ import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { type Genesis, quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { firstWindowMs, laneKindOf } from '../../../../protocol/ledger/job-record.ts';
 import { certifiedWork } from '../../../../protocol/ledger/jobs/certified.ts';
-import { certifiedLaneSeatsMax } from '../../../../protocol/ledger/jobs/certified-draw.ts';
+import {
+  certifiedLaneSeatsMax,
+  chooseCertifiedLanes,
+} from '../../../../protocol/ledger/jobs/certified-draw.ts';
+import { planOf } from '../../../../protocol/ledger/jobs/draw.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { taskStore } from '../../../../protocol/ledger/tasks/store.ts';
 import { jumpGapMs } from '../../../../protocol/ledger/time-jump.ts';
@@ -219,6 +223,11 @@ describe('a certificate', () => {
       ['no value', { ...valid, value: null }, 'LANE_VALUE_MISMATCH'],
       ['another value', { ...valid, value: Uint8Array.of(0) }, 'LANE_VALUE_MISMATCH'],
       ['too much fuel', { ...valid, claim: overspent }, 'LANE_VALUE_MISMATCH'],
+      [
+        'a dissent of no seat',
+        { ...valid, dissents: [{ ...dissent(d), seat: 7 }] },
+        'LANE_CERTIFICATE',
+      ],
       ['a dissent of a voter', { ...valid, dissents: [dissent(c)] }, 'LANE_CERTIFICATE'],
       [
         'a dissent that agrees',
@@ -440,7 +449,7 @@ describe('a certificate', () => {
   });
 });
 
-describe('the votes of seven seats', () => {
+describe('votes', () => {
   type Said = AbstainClass | 'truth' | 'lie';
 
   /** The places in the order of the voters and dissenters, in the certificate that these answers make. */
@@ -491,10 +500,19 @@ describe('the votes of seven seats', () => {
     for (const [said, places] of cases) expect(assembled(lane, said), `${said}`).toEqual(places);
   });
 
+  test('make a certificate with at most eight dissents', () => {
+    begin(16);
+    const said: Said[] = [...new Array(10).fill('lie'), ...new Array(6).fill('truth')];
+    expect(assembled(orderGroup().lane, said)![1]).toBe('01234567');
+  });
+
   test('need a longer prefix of the order for each seat to spare', () => {
     const rules = { order: [6, 5, 4, 3, 2, 1, 0], needed: () => 3 };
     const lengths = [0, 1, 4].map((extra) => enoughPrefix(rules, (seat) => seat !== 5, extra));
     expect(lengths).toEqual([4, 5, null]);
+    expect(enoughPrefix({ ...rules, needed: (others) => 2 + others }, (seat) => seat !== 5)).toBe(
+      4,
+    );
   });
 
   test('earn a whole execution each if they agree and are paid, and otherwise nothing', () => {
@@ -512,6 +530,43 @@ describe('the votes of seven seats', () => {
       order.slice(1, 3).map((seat) => ({ seat, fuel: result.claim.mapFuel })),
     );
   });
+});
+
+test('a task whose lane has exactly K seats is not drawn early', () => {
+  begin(13);
+  const { rules, record } = orderGroup().lane;
+  const looser = { ...record, lossExponent: 1 };
+  expect(planOf(looser, 13, 0)).toMatchObject({ perLane: 4, adversarial: 4 });
+  const state = cursor();
+  state.setJob(rules.job, looser);
+  chooseCertifiedLanes(state, rules.job, true, world.nextRules());
+  expect([record, state.job(rules.job)]).toMatchObject([
+    { isDrawnEarly: true },
+    { isDrawnEarly: false },
+  ]);
+});
+
+test('seat 0 is not paid either as a proposer outside the first seats', () => {
+  begin(7);
+  let { lane } = orderGroup();
+  for (let count = 0; count < 20 && lane.rules.order.indexOf(0) < 3; count++) {
+    world.settle(table);
+    ({ lane } = orderGroup());
+  }
+  const result = lane.votedBy([...lane.rules.order.slice(0, 2), 0]);
+  const { slots } = close(
+    lane,
+    result,
+    skipUntil((seat) => seat === 0),
+  ).certified![0]!;
+  expect(slots.at(-1)).toEqual({ seat: 0, verdict: 'agreed', isPaid: false });
+});
+
+test('the early draws of one block have consecutive offsets', () => {
+  begin();
+  const tables = [table, world.create({ name: 'second', separator: '/' })];
+  world.block(tables.map((one) => ordering(world.order(one, [deposit()]))));
+  expect(scriptedLanes(world).map(({ record }) => record.plan!.offset)).toEqual([0, 1]);
 });
 
 test('a gather lives as long as the commit windows of all its waves', () => {
