@@ -28,6 +28,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
 };
 
 const certificateTests = [
+  'test/protocol/lane/assemble.test.ts',
   'test/protocol/ledger/tables/certificates.test.ts',
   'test/protocol/ledger/tables/part-lanes.test.ts',
   'test/protocol/receipt/certified-lanes.test.ts',

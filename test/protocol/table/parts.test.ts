@@ -205,7 +205,7 @@ describe('the division', () => {
 
   test('leaves out an order of steps', () => {
     const order = orderOfSteps(separateLines(16));
-    const steps = { ...order, entry: 'step', hints: undefined } as TableOrder;
+    const steps = { ...order, entry: 'step', hints: undefined } as unknown as TableOrder;
     expect(divide([order, steps])).toMatchObject({ calls: 16, sizes: [8, 8] });
   });
 

@@ -11,11 +11,8 @@ import {
   type CertifiedResult,
   fitsStatement,
   type SignedStatement,
-  type VoteAnswer,
 } from '../../../../protocol/job/statement.ts';
-import { assembleAbstention, assembleClaim } from '../../../../protocol/lane/certified/assemble.ts';
 import { laneVote } from '../../../../protocol/lane/certified/certificate.ts';
-import { enoughPrefix } from '../../../../protocol/lane/certified/lane.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { type Genesis, quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { firstWindowMs, laneKindOf } from '../../../../protocol/ledger/job-record.ts';
@@ -449,87 +446,20 @@ describe('a certificate', () => {
   });
 });
 
-describe('votes', () => {
-  type Said = AbstainClass | 'truth' | 'lie';
-
-  /** The places in the order of the voters and dissenters, in the certificate that these answers make. */
-  function assembled(lane: ScriptedLane, said: readonly Said[]) {
-    const { rules, draw } = lane;
-    const votes = new Map(
-      said.map((one, place) => {
-        const seat = rules.order[place]!;
-        const answer: VoteAnswer =
-          one === 'truth' || one === 'lie'
-            ? lane.answer(seat, one === 'lie' ? 'value' : null)
-            : { kind: 'abstain', class: one };
-        return [seat, { answer, signature: lane.signature(seat, answer) }];
-      }),
-    );
-    const result =
-      assembleClaim(rules, draw, votes, lane.result()) ?? assembleAbstention(rules, votes);
-    if (result === null) return null;
-    expect(codesOf(lane.certificate(result))).toEqual([]);
-    return [result.voters, result.kind === 'claim' ? result.dissents : []].map((listed) =>
-      listed.map(({ seat }) => rules.order.indexOf(seat)).join(''),
-    );
-  }
-
-  test('make a certificate of the earliest that are enough, with its dissents', () => {
-    begin(7);
-    const { lane } = orderGroup();
-    const cases: [readonly Said[], string[] | null][] = [
-      [
-        ['truth', 'truth', 'truth'],
-        ['012', ''],
-      ],
-      [['truth', 'lie', 'truth', 'timeout'], null],
-      [
-        ['lie', 'truth', 'timeout', 'truth', 'truth', 'truth', 'lie'],
-        ['134', '06'],
-      ],
-      [
-        ['lawless', 'timeout', 'lawless', 'truth', 'lawless', 'lawless'],
-        ['024', ''],
-      ],
-      [
-        ['truth', 'killed', 'lawless', 'killed', 'timeout', 'killed', 'killed'],
-        ['12345', ''],
-      ],
-      [['truth', 'killed', 'lawless', 'killed', 'timeout'], null],
-    ];
-    for (const [said, places] of cases) expect(assembled(lane, said), `${said}`).toEqual(places);
-  });
-
-  test('make a certificate with at most eight dissents', () => {
-    begin(16);
-    const said: Said[] = [...new Array(10).fill('lie'), ...new Array(6).fill('truth')];
-    expect(assembled(orderGroup().lane, said)![1]).toBe('01234567');
-  });
-
-  test('need a longer prefix of the order for each seat to spare', () => {
-    const rules = { order: [6, 5, 4, 3, 2, 1, 0], needed: () => 3 };
-    const lengths = [0, 1, 4].map((extra) => enoughPrefix(rules, (seat) => seat !== 5, extra));
-    expect(lengths).toEqual([4, 5, null]);
-    expect(enoughPrefix({ ...rules, needed: (others) => 2 + others }, (seat) => seat !== 5)).toBe(
-      4,
-    );
-  });
-
-  test('earn a whole execution each if they agree and are paid, and otherwise nothing', () => {
-    begin(7);
-    const { lane } = orderGroup();
-    const { order } = lane.rules;
-    const result = lane.votedBy(order.slice(1, 4));
-    const [closed] = close(
-      lane,
-      result,
-      skipUntil((seat) => seat === order[3]),
-    ).certified!;
-    expect(closed!.slots.map(({ isPaid }) => isPaid)).toEqual([false, true, true, false]);
-    expect(certifiedWork(closed!, lane.rules)).toEqual(
-      order.slice(1, 3).map((seat) => ({ seat, fuel: result.claim.mapFuel })),
-    );
-  });
+test('voters earn a whole execution each if they agree and are paid, and otherwise nothing', () => {
+  begin(7);
+  const { lane } = orderGroup();
+  const { order } = lane.rules;
+  const result = lane.votedBy(order.slice(1, 4));
+  const [closed] = close(
+    lane,
+    result,
+    skipUntil((seat) => seat === order[3]),
+  ).certified!;
+  expect(closed!.slots.map(({ isPaid }) => isPaid)).toEqual([false, true, true, false]);
+  expect(certifiedWork(closed!, lane.rules)).toEqual(
+    order.slice(1, 3).map((seat) => ({ seat, fuel: result.claim.mapFuel })),
+  );
 });
 
 test('a task whose lane has exactly K seats is not drawn early', () => {
