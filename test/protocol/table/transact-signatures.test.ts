@@ -8,7 +8,7 @@ import { nativeVerifier } from '../../../node/sandbox/executor/native-verifier.t
 import { portableVerifier } from '../../../node/sandbox/executor/portable-verifier.ts';
 import { textOf, utf8 } from '../../../protocol/bytes.ts';
 import { runMessage, type SignatureHost } from '../../../protocol/table/transact/message.ts';
-import { isValidSignature, signatureFuel } from '../../../protocol/table/transact/signatures.ts';
+import { isValidSignature } from '../../../protocol/table/transact/signatures.ts';
 import { signatureCases } from '../../support/spec/signature-vectors.ts';
 import { seededSignatures, wycheproofSignatures } from '../../support/tables/signature-cases.ts';
 
@@ -84,7 +84,7 @@ describe('a request', () => {
   const invalid = [['invalid', 'a read asks for neither a key nor an allowed range'], []];
 
   test.each(ordinary)('for $kind is paid for first', ({ kind, publicKey, signature, message }) => {
-    const price = signatureFuel[kind];
+    const price = { ed25519: 800_000, p256: 1_000_000 }[kind];
     const request = [kind, publicKey, signature, message];
     expect(ask(request)).toEqual([
       ['done', true],

@@ -13,6 +13,7 @@ import {
   type SignedStatement,
 } from '../../../../protocol/job/statement.ts';
 import { laneVote } from '../../../../protocol/lane/certified/certificate.ts';
+import { certifiedLaneCodec } from '../../../../protocol/lane/certified/lane.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { type Genesis, quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { firstWindowMs, laneKindOf } from '../../../../protocol/ledger/job-record.ts';
@@ -456,6 +457,10 @@ test('voters earn a whole execution each if they agree and are paid, and otherwi
     result,
     skipUntil((seat) => seat === order[3]),
   ).certified!;
+  expect(certifiedLaneCodec.decode(certifiedLaneCodec.encode(closed!))).toEqual(closed);
+  const slots = [{ ...closed!.slots[0]!, seat: 4_096 }];
+  expect(() => certifiedLaneCodec.encode({ ...closed!, slots })).toThrow();
+  expect(world.ended.at(-1)).toMatchObject([{ lanes: [], hidden: [] }]);
   expect(closed!.slots.map(({ isPaid }) => isPaid)).toEqual([false, true, true, false]);
   expect(certifiedWork(closed!, lane.rules)).toEqual(
     order.slice(1, 3).map((seat) => ({ seat, fuel: result.claim.mapFuel })),
