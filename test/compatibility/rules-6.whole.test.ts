@@ -20,13 +20,15 @@ const { stoppedMs, reruns } = sealedAnswers<{ stoppedMs: number; reruns: Answer[
 
 /** Replaced versions and outcomes expire, so the processes' clocks show a minute after the recording. */
 const recordedClock = () => wrongClock(stoppedMs + 60_000 - Date.now());
+/** Two recorded refusals have source lines, which the command finds by running their messages again. */
+const noSearchTimeout = new URL('../support/tables/no-search-timeout.ts', import.meta.url).href;
 
 test('receipts, proofs and a statement verify, but not for another network', async () => {
   await expectFilesVerify(6);
 });
 
 test('the interrupted transition completes once, and a new node applies all blocks', async () => {
-  const data = await expectNetworkResumes(6, 6, recordedClock());
+  const data = await expectNetworkResumes(6, 6, [...recordedClock(), '--import', noSearchTimeout]);
   const payments = [30, 5, 30, 5].map((cents) => ({ cents }));
   const replies = [{ left: 35 }, { left: 15 }, { left: 80 }, payments].map((reply) => ({ reply }));
   expect(data[3]).toMatchObject({ version: 2, refused: 2, replies });

@@ -8,6 +8,7 @@ import { installSha256 } from '../../protocol/crypto/hash.ts';
 import { failOnItemFaults } from './ledger/item-faults.ts';
 import { disableLawDeadline } from './programs/law-deadline.ts';
 import { rewriteCache } from './rewrite-cache.ts';
+import './tables/no-search-timeout.ts';
 
 // Property tests try the same values in every run. SEED=N selects other values.
 fc.configureGlobal({ seed: Number(process.env.SEED ?? 1) });

@@ -16,10 +16,10 @@ import { type SearchPacer, type TableSession, withSignal } from '../session.ts';
 import { type AppliedBatch, isFailure, provedOutcomes } from '../write/result.ts';
 import { groupOfBatches, type LocalGroup, localRerun, runGroupLocally } from './local-group.ts';
 import { fetchInput } from './reexecute.ts';
+import { searchTimeout } from './search-timeout.ts';
 
 /** The failed messages of one order that get a source line, and as many refused ones. */
 const sourceCountMax = 8;
-const searchMsMax = 10_000;
 /** A longer group does not run again. */
 const logBytesMax = 512 * 1024;
 /** A sandbox in the caller's thread cannot be interrupted within an order, so this limits its fuel. */
@@ -53,7 +53,7 @@ export async function withSources(
   const refused = session.explainsRefusals ? first(({ cause }) => cause === 'refused') : [];
   if (failed.length + refused.length === 0) return applied;
   const found = new Map<number, string>();
-  const timed = withSignal(session, AbortSignal.timeout(searchMsMax));
+  const timed = withSignal(session, searchTimeout());
   const request = { table, receipt: applied.receipt, failed, refused };
   await session
     .paceSearch(() => abortable(findSources(timed, request, found), timed.signal))
