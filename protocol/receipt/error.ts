@@ -26,7 +26,7 @@ function describe(detail: ReceiptErrorDetail): string {
       return 'the file is not a receipt; use the file that --receipt saved';
     case 'RECEIPT_VERSION':
       return (
-        `the receipt has format version ${detail.version}, but this release reads version ` +
+        `the receipt has format version ${detail.version}, but this release reads versions 1 to ` +
         `${detail.expected}; use the release that wrote it, or a newer one`
       );
     case 'RECEIPT_MALFORMED':
@@ -69,7 +69,7 @@ function describeStateProof(detail: StateProofErrorDetail): string {
       return 'the file is not a state proof; use the file that --proof saved';
     case 'STATE_PROOF_VERSION':
       return (
-        `the state proof has format version ${detail.version}, but this release reads version ` +
+        `the state proof has format version ${detail.version}, but this release reads versions 1 to ` +
         `${detail.expected}; use the release that wrote it, or a newer one`
       );
     case 'STATE_PROOF_MALFORMED':

@@ -66,6 +66,12 @@ class Function(unittest.TestCase):
         for rest in (b"", b"\x81" * 10**6, b"\x9b" + b"\xff" * 8, b"\x9a\0\x10\0\0" + bytes(2**20)):
             self.assertEqual(verify(start + rest, TRUST).verdict, Verdict.REFUTED)
 
+    def test_asks_for_a_later_release_if_a_proof_has_later_rules(self):
+        magic, _, *rest = decode(PROOF.read_bytes())
+        report = verify(encode([magic, 99, *rest]), TRUST)
+        self.assertEqual(report.verdict, Verdict.CANNOT_TELL)
+        self.assertIn("needs a later release", report.findings[-1].reason)
+
     def test_cannot_tell_if_the_checker_fails(self):
         with patch("anwansi.checker.audit.in_map", side_effect=IndexError("\x1b[2J")):
             report = verify(PROOF, TRUST)

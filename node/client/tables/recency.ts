@@ -111,6 +111,8 @@ export async function provedEntry(
   const proof = await node.stateProof(key, { signal });
   const audit = auditStateProof(proof, trust, { suite, nowMs: Date.now() });
   const { proved } = audit;
+  if (audit.code === 'STATE_PROOF_VERSION')
+    throw new TableError(audit.code, "the node's proof has later rules; upgrade Anwansi");
   if (proved === null)
     throw new TableError(audit.code!, "the proof of the table's head is invalid");
   if (!sameBytes(proved.key, key) || !sameBytes(proved.network, network))

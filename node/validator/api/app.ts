@@ -32,6 +32,7 @@ import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
 import { machineRoutes } from './machines.ts';
 import { preflightResponse, shareResponse } from './origins.ts';
+import { refusingOutdatedClients } from './outdated-clients.ts';
 import { outputRoutes } from './outputs.ts';
 import { pageRoutes } from './pages.ts';
 import { type GuardOptions, guard, type RequestAccess } from './request-guard.ts';
@@ -75,7 +76,7 @@ export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
     ...attestationRoutes(parts),
     searchRoute(parts),
     ...pageRoutes(),
-  ];
+  ].map((one) => refusingOutdatedClients(parts.node, one));
   const app = guardedApp(parts, parts.log, routes);
   let document: string | undefined;
   app.get(declared.openApi.path, (context) => {

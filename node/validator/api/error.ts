@@ -14,6 +14,8 @@ const messages = {
   API_SCOPE_REFUSED: () => 'this request needs a token with the scope submit',
   API_MALFORMED: (detail: { at: string; expected: string }) =>
     `${detail.at}: expected ${detail.expected}`,
+  API_CLIENT_OUTDATED: (detail: { rules: number }) =>
+    `the network has rules ${detail.rules}, which this client does not support; upgrade the package anwansi`,
   API_NOT_FOUND: () => 'no such route; /openapi.json lists all routes',
   API_METHOD_REFUSED: (detail: { allowed: readonly string[] }) =>
     `this path accepts only ${detail.allowed.join(', ')}`,
@@ -97,6 +99,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_UNAUTHORIZED: 401,
   API_SCOPE_REFUSED: 403,
   API_MALFORMED: 400,
+  API_CLIENT_OUTDATED: 400,
   API_NOT_FOUND: 404,
   API_METHOD_REFUSED: 405,
   API_BODY_TYPE: 415,

@@ -29,18 +29,17 @@ import {
   subtaskCountMax,
   valueBytesMax,
 } from '../../params.ts';
-import { isKnownVersion } from '../../versions.ts';
+import { isKnownVersion, latestRules } from '../../versions.ts';
 import { ReceiptError } from '../error.ts';
 import { handoverCountMax, handoverShape } from '../handover.ts';
 import { pathShape } from '../inclusion.ts';
 import { frontVersion } from '../magic.ts';
 import { finalVotesShape } from '../votes.ts';
 
+/** The version that follows it is the rules version of the receipt's final header. */
 export const receiptMagic = 'anwansi-receipt';
 /** The start of the format in `staged.ts`. */
 export const stagedMagic = 'anwansi-staged';
-/** A receipt's version is the rules version of its final header. */
-export const receiptVersion = 1;
 
 /** Maximum bytes of a receipt, excluding its values and its program. */
 export const receiptProofBytesMax = 32 * 1024 * 1024;
@@ -138,7 +137,7 @@ export function parseReceipt(bytes: Uint8Array): Receipt {
   }
   if (!isKnownVersion(version)) {
     mark('V5');
-    throw new ReceiptError({ code: 'RECEIPT_VERSION', version, expected: receiptVersion });
+    throw new ReceiptError({ code: 'RECEIPT_VERSION', version, expected: latestRules() });
   }
   try {
     const receipt = receiptCodec.decode(bytes);

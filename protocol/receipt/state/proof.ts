@@ -23,16 +23,15 @@ import { listProofShape } from '../../merkle/list.ts';
 import { mapGet, mapPath, mapRoot, type StateMap } from '../../merkle/map.ts';
 import { mapProofShape, proveKey } from '../../merkle/proof.ts';
 import { digestBytes } from '../../params.ts';
-import { featuresOf, isKnownVersion, versionAt } from '../../versions.ts';
+import { featuresOf, isKnownVersion, latestRules, versionAt } from '../../versions.ts';
 import { StateProofError } from '../error.ts';
 import { type Handover, handoverCountMax, handoverShape } from '../handover.ts';
 import { type History, historyProofs } from '../inclusion.ts';
 import { frontVersion } from '../magic.ts';
 import { finalVotes, finalVotesShape } from '../votes.ts';
 
+/** The version that follows it is the rules version of the proof's header. */
 export const stateProofMagic = 'anwansi-state-proof';
-/** A state proof's version is the rules version of its header. */
-const stateProofVersion = 1;
 
 /** Maximum bytes of a key, without and with machines in the network. */
 export const stateKeyBytesMax = 64;
@@ -170,7 +169,7 @@ export function parseStateProof(bytes: Uint8Array): StateProof {
     throw new StateProofError({
       code: 'STATE_PROOF_VERSION',
       version,
-      expected: stateProofVersion,
+      expected: latestRules(),
     });
   }
   try {

@@ -550,7 +550,8 @@ def audited(data, trust, signed_by=signed_by):
     """A file as it was read, its findings as (check, status, sentence), and the verdict."""
     magic, version = front(data)
     if version not in VERSIONS:
-        why = 'V4: neither a receipt nor a state proof' if magic is None else f'V5: {version}'
+        why = ('V4: neither a receipt nor a state proof' if magic is None
+               else f'V5: the file has version {version}, which needs a later release')
         return None, [('receipt', 'unknown', why)], 'CANNOT TELL'
     first, name, kind = KINDS[magic]
     try:

@@ -16,9 +16,12 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnec
 from typing import Any, Self, TypeVar
 from urllib.parse import urlsplit
 
+from ..checker.audit import VERSIONS
 from ..errors import AnwansiError
 from .errors import ApiError, ClientError, TableError
 
+# A node whose network has later rules responds that this client needs an upgrade.
+USER_AGENT = f"anwansi-python (rules {max(VERSIONS)})"
 JSON_BYTES_MAX = 2**20
 RETRY_PAUSE_SECONDS = 0.5
 # The wait for one address while the host has others. TCP repeats a lost packet twice in this time.
@@ -118,7 +121,7 @@ class Node(Source):
         self.url = url
         self._address, self._base = (parts.hostname, port), parts.path.rstrip("/")
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
-        self._headers = {"User-Agent": "anwansi-python"}
+        self._headers = {"User-Agent": USER_AGENT}
         if token is not None:
             self._headers["Authorization"] = f"Bearer {token}"
             if self._tls is None and not re.fullmatch(r"localhost|127[.\d]+|::1", parts.hostname):

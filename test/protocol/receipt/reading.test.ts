@@ -12,7 +12,7 @@ import { listRoot, verifyInclusion } from '../../../protocol/merkle/list.ts';
 import { historyProofs, itemPath, pathRoot } from '../../../protocol/receipt/inclusion.ts';
 import { auditReceipt, concludeAudit } from '../../../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../../../protocol/receipt/job/issue.ts';
-import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
+import { parseReceipt, receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import {
   devAccount,
   devAccountSeed,
@@ -30,7 +30,7 @@ import {
   parseTrust,
   type Trust,
 } from '../../../protocol/receipt/trust/trust.ts';
-import { defaultRules } from '../../../protocol/versions.ts';
+import { defaultRules, latestRules } from '../../../protocol/versions.ts';
 import { fakeWorld, LedgerWorld, smallProgram } from '../../support/ledger/world.ts';
 import { codeOf, elsewhere, rendered, scene, statuses } from '../../support/receipt/scene.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
@@ -224,6 +224,7 @@ describe('reading', () => {
       expect(codes(other)).toBe('cannot-tell unknown RECEIPT_VERSION');
     expect(codes(version(27, 0, 0, 0, 0, 0, 0, 0, 1))).toContain('RECEIPT_NOT_A_RECEIPT');
     expect(codes(version(24))).toContain('RECEIPT_VERSION');
+    expect(() => parseReceipt(version(23))).toThrow(`reads versions 1 to ${latestRules()};`);
     for (const broken of [bytes.subarray(0, -1), Uint8Array.from([...bytes, 0]), version(24, 1)])
       expect(codes(broken)).toBe('refuted failed RECEIPT_MALFORMED');
   });

@@ -13,11 +13,13 @@ import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { auditStateProof, stateChecks } from '../../../protocol/receipt/state/audit.ts';
 import {
   issueStateProof,
+  parseStateProof,
   stateKeyBytesMax,
   stateProofBytesMax,
   stateProofCodec,
 } from '../../../protocol/receipt/state/proof.ts';
 import { devTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { latestRules } from '../../../protocol/versions.ts';
 import { fakeWorld, smallProgram } from '../../support/ledger/world.ts';
 import { codeOf, scene } from '../../support/receipt/scene.ts';
 import {
@@ -64,6 +66,7 @@ describe('bytes', () => {
       expect(told(given)).toBe('cannot-tell STATE_PROOF_VERSION');
       expect(proofKindOf(given)).toBe('state-proof');
     }
+    expect(() => parseStateProof(version(23))).toThrow(`reads versions 1 to ${latestRules()};`);
   });
 
   test('that are not the canonical encoding are refuted', () => {
