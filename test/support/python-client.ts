@@ -24,21 +24,21 @@ export const pythonPackageEnvironment: NodeJS.ProcessEnv = {
   PYTHONDONTWRITEBYTECODE: '1',
 };
 
-/** The process starts with the first call. */
-export function pythonDriver(): PythonDriver {
+/** The process starts with the first call. `root` is the checkout whose package it uses. */
+export function pythonDriver(root: string = packageRoot): PythonDriver {
   let started: PythonDriver | undefined;
   return {
     call: (method, fields) => {
-      started ??= startDriver();
+      started ??= startDriver(root);
       return started.call(method, fields);
     },
     stop: async () => started?.stop(),
   };
 }
 
-function startDriver(): PythonDriver {
+function startDriver(root: string): PythonDriver {
   const child = spawn(pythonPath!, [join(packageRoot, 'python/tests/driver.py')], {
-    env: pythonPackageEnvironment,
+    env: { ...pythonPackageEnvironment, PYTHONPATH: join(root, 'python') },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const ended = once(child, 'close');

@@ -37,7 +37,7 @@ export type Start = {
   script?: string;
 };
 
-export function newConsortium() {
+export function newConsortium(members: readonly string[] = founders) {
   const place = newPlace();
   const firms: Record<string, Firm> = {};
   const path = (...parts: string[]) => join(place.directory, ...parts);
@@ -86,7 +86,7 @@ export function newConsortium() {
     name: string,
     {
       flags = [],
-      peers = founders,
+      peers = [...members],
       network,
       api,
       blobs = {},
@@ -134,10 +134,10 @@ export function newConsortium() {
   /** Creates the genesis, with tokens for the founders, jobs.key and other.key. */
   const found = async (flags: string, tokens = 1_000_000_000) => {
     const keys: string[] = [];
-    for (const name of founders) keys.push((await init(name)).key);
+    for (const name of members) keys.push((await init(name)).key);
     for (const file of ['jobs.key', 'other.key'])
       keys.push((await json('a', `account new --key-file ${file}`)).key);
-    const validators = founders.map((name) => `${name}/validator.json`).join(' ');
+    const validators = members.map((name) => `${name}/validator.json`).join(' ');
     const accounts = keys.map((key) => `${key}=${tokens}`).join(' ');
     return cli(
       'a',

@@ -19,10 +19,11 @@ export const openingBalance = 1_000;
 const memoryProbe = new URL('../network/hostile/memory-probe.ts', import.meta.url).href;
 
 type LogLine = { name: string; msg: string; level?: string; liveBytes?: number };
+type MirrorProcess = Pick<Started, 'child'> & { ended: Promise<{ err: string }> };
 export type LedgerNetwork = ReturnType<typeof newLedgerNetwork>;
 
-export function newLedgerNetwork(accountCount: number) {
-  const consortium = newConsortium();
+export function newLedgerNetwork(accountCount: number, members: readonly string[] = founders) {
+  const consortium = newConsortium(members);
   const { place, firms, path, client } = consortium;
   const lines: LogLine[] = [];
   const mirrors: Started[] = [];
@@ -63,7 +64,7 @@ export function newLedgerNetwork(accountCount: number) {
     mirrors.push(startAnwansi(words, { place, environment, nodeOptions }));
     return mirrors.at(-1)!;
   };
-  const awaitMirror = async (mirror: Started, target: string): Promise<void> => {
+  const awaitMirror = async (mirror: MirrorProcess, target: string): Promise<void> => {
     const { version } = await (await tablesAt('a')).status(table);
     const sql = `select 1 from anwansi_mirrors where version >= ${version}`;
     const hasVersion = async (): Promise<boolean> => {
@@ -97,7 +98,7 @@ export function newLedgerNetwork(accountCount: number) {
   /** Waits until a validator has proposed a new final block. Its API closes while it installs a snapshot. */
   const awaitProposal = async (name: string): Promise<void> => {
     const { child, ended } = firms[name]!.process!;
-    const since = Math.max(...(await Promise.all(founders.map(consortium.height))));
+    const since = Math.max(...(await Promise.all(members.map(consortium.height))));
     const hasProposed = async (): Promise<boolean> => {
       const { seat } = await status(name);
       const { data } = await client(name).blocks({ limit: 20 });
@@ -113,9 +114,9 @@ export function newLedgerNetwork(accountCount: number) {
     expect
       .soft(lines.filter(({ msg }) => /voted twice|banned|within limits/.test(msg)))
       .toEqual([]);
-    await Promise.all(founders.map((name) => consortium.stop(name)));
+    await Promise.all(members.map((name) => consortium.stop(name)));
     const genesis = genesisCodec.decode(readFileSync(path('genesis.cbor')));
-    const machines = founders.map((name, seat) => ({ seat, directory: path(name) }));
+    const machines = members.map((name, seat) => ({ seat, directory: path(name) }));
     const { votes, doubles, forks } = await inspect({ layout: { genesis }, machines });
     expect(votes).toBeGreaterThan(0);
     expect({ doubles, forks }).toEqual({ doubles: [], forks: [] });
