@@ -27,6 +27,7 @@ import {
   timeMsMax,
   viewMax,
 } from '../params.ts';
+import { decodedValue, rememberDecoded } from './decoded-values.ts';
 import {
   changesCodec,
   type Epoch,
@@ -136,18 +137,6 @@ export function uint64Big(value: bigint): Uint8Array {
   return wordBytes.slice();
 }
 
-// Decoding is pure, and the map returns the same bytes object for as long as a value is unchanged.
-const decoded = new WeakMap<Uint8Array, unknown>();
-
-function read<T>({ decode }: Codec<T>, bytes: Uint8Array): T {
-  let value = decoded.get(bytes);
-  if (value === undefined) {
-    value = decode(bytes);
-    decoded.set(bytes, value);
-  }
-  return value as T;
-}
-
 /** A new value, or null. It is encoded once, after the last change of a block. */
 type EntryChange = {
   readonly key: Uint8Array;
@@ -158,7 +147,7 @@ type EntryChange = {
 function write({ value, encode }: EntryChange): Uint8Array | null {
   if (value === null) return null;
   const bytes = encode(value as never);
-  decoded.set(bytes, value);
+  rememberDecoded(bytes, value);
   return bytes;
 }
 
@@ -212,7 +201,7 @@ export class StateCursor {
     const changed = this.#changes.size === 0 ? undefined : this.#changes.get(byteText(key));
     if (changed !== undefined) return changed.value as T | null;
     const bytes = mapGet(this.#base, key);
-    return bytes === null ? null : read(format, bytes);
+    return bytes === null ? null : decodedValue(bytes, format.decode);
   }
 
   #put<T>({ encode }: Codec<T>, key: Uint8Array, value: T | null): void {
@@ -274,7 +263,7 @@ export class StateCursor {
   skippedMs(): number {
     if (this.#skippedMs !== null) return this.#skippedMs;
     const bytes = mapGet(this.#base, stateKeys.skipped());
-    return (this.#skippedMs = bytes === null ? 0 : read(timeCodec, bytes));
+    return (this.#skippedMs = bytes === null ? 0 : decodedValue(bytes, timeCodec.decode));
   }
   setSkippedMs(skippedMs: number): void {
     assert(this.#before === null, 'a jump is never rolled back');

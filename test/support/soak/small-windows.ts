@@ -1,6 +1,6 @@
 /**
- * Preloaded into a validator's process. Some files fill for hours before a node first deletes from them, and no
- * setting changes that. This divides their sizes as the sources are loaded, so that an hour has many deletions.
+ * Preloaded into a validator's process. Some files and caches fill for hours before a node first deletes from them,
+ * and no setting changes that. This divides their sizes as the sources are loaded, so that an hour has many deletions.
  */
 import { registerHooks } from 'node:module';
 
@@ -12,6 +12,8 @@ const divided = (name: string, divisor: number): Edit => [
 ];
 
 const edits: Readonly<Record<string, readonly Edit[]>> = {
+  'base/crypto.ts': [divided('answerCountMax', 8)],
+  'runtime/transactions.ts': [divided('knownCountMax', 8)],
   'runtime/resources.ts': [divided('retiredShare', 4), divided('journalShare', 8)],
   'storage/blobs/retention.ts': [divided('keptViewCount', 8), divided('pruneStep', 8)],
   'storage/level.ts': [divided('writeBufferSize', 8)],
@@ -24,7 +26,7 @@ const edits: Readonly<Record<string, readonly Edit[]>> = {
 registerHooks({
   load: (url, context, load) => {
     const loaded = load(url, context);
-    const own = edits[url.split('/node/validator/')[1] ?? ''];
+    const own = edits[/.*\/node\/(?:validator\/)?(.*)/.exec(url)?.[1] ?? ''];
     if (own === undefined) return loaded;
     let source = Buffer.from(loaded.source as Uint8Array).toString();
     for (const [pattern, replacement] of own) {
