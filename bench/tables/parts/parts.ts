@@ -102,11 +102,7 @@ async function openLoaded(
 }
 
 /** @throws if the probe has not switched splitting off */
-async function compare(
-  what: string,
-  runs: number,
-  { on, off }: LoadedTable,
-): Promise<Row> {
+async function compare(what: string, runs: number, { on, off }: LoadedTable): Promise<Row> {
   const [row] = await alternate(what, '/s', runs, [on, off]);
   if (totalOf(off.runs, 'partCalls') > 0)
     throw new Error('a group was split although splitting was off');
