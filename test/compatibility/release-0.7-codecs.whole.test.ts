@@ -17,7 +17,7 @@ import { mutatedWire, usesAddedLayout, wireOfShape } from '../support/spec/wire-
 
 const commit = '63ef2038';
 /** The last field of each layout that later rules have added. */
-const addedLayouts = ['lifeMs', 'rules', 'hints', 'profile'];
+const addedLayouts = ['lifeMs', 'isSealed', 'hints', 'profile'];
 const caseCount = 600;
 const load = createRequire(import.meta.url);
 
