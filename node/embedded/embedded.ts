@@ -58,7 +58,7 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 to 7 (default: 6). Rules 7 are not released and may still change. */
+  /** Version of the network's rules, 1 to 7 (default: 7). */
   readonly rules?: number;
   /** Web origins whose pages may read. With any, the API listens on loopback, at `node.url`. */
   readonly origins?: readonly string[];

@@ -7,7 +7,7 @@ import { runWords } from '../support/cli/command-line.ts';
 test('payments have several parts on several lanes, which neither faulty validator signs', async () => {
   const { exitCode, out, err } = await runWords([demo], ['demo']);
   expect(exitCode, err).toBe(0);
-  const lines = `${err}${out}`.split('\n').filter((line) => !/^$|are not released/.test(line));
+  const lines = `${err}${out}`.split('\n').filter((line) => line !== '');
   expect(lines.length).toBeLessThanOrEqual(24);
   // The table of lanes has a column for each way in which a validator has failed.
   const widthOf = (line: string) => (/^ +(step|run)\b/.test(line) ? 100 : 80);

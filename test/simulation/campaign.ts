@@ -174,7 +174,7 @@ export function casesOf(
   const seeds = asked === undefined ? Array.from({ length: count }, (_, i) => i) : [Number(asked)];
   const groups = new Map<string, Case[]>();
   // Outside test:long, each of the earlier rules gets one seed.
-  const allVersions = [defaultRules, 5, 4, 2, 1];
+  const allVersions = [defaultRules, 6, 5, 4, 2, 1];
   const versions = process.env.RULES === undefined ? allVersions : [Number(process.env.RULES)];
   for (const [at, version] of versions.entries())
     for (const seed of at === 0 ? seeds : someOf(seeds)) {

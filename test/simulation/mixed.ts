@@ -12,7 +12,6 @@ import { jobId } from '../../protocol/job/job.ts';
 import { type NetworkParameters, quickParameters } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
-import { defaultRules, latestRules } from '../../protocol/versions.ts';
 import { TableHost } from '../support/tables/model.ts';
 import type { Role } from './adversaries.ts';
 import { certifiedLaws } from './certified-laws.ts';
@@ -94,7 +93,7 @@ export function mixedCaseOf(seed: number): MixedCase {
   return {
     seed,
     version: percent(25) ? 2 : 3 + (seed % 2),
-    target: seed % 4 < 2 ? defaultRules : latestRules(),
+    target: seed % 4 < 2 ? 6 : 7,
     weather: weatherNames[below(weatherNames.length)]!,
     role: roleNames[below(roleNames.length)]!,
     crashes: percent(35),
@@ -159,7 +158,7 @@ function planOf(one: MixedCase, { machine }: Build): Plan {
     weather: weathers[one.weather],
     roles: new Map(role === 'none' ? [] : [[seats - 1, role]]),
     machine: readyMachine(machine, one.target),
-    reportsConnections: one.target > defaultRules,
+    reportsConnections: one.target >= 7,
     genesis: {
       epochMs,
       leastBond: 1_000n,

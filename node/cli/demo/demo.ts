@@ -7,7 +7,6 @@
  * file prints what they recorded.
  */
 
-import { latestRules } from '../../../protocol/versions.ts';
 import type { JobSplit } from '../../client/split/shapes.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { startProgress } from '../frame/output.ts';
@@ -47,7 +46,6 @@ export const demo = defineCommand({
         seed: null,
         seatsCheckLaws: false,
         overLibp2p: true,
-        rules: latestRules(),
         parameters: ampleWindows,
       },
       context,

@@ -10,7 +10,6 @@ import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
 import {
   defaultRules,
   featuresOf,
-  latestReleasedRules,
   latestRules,
 } from '../../../protocol/versions.ts';
 import { fired } from '../../base/async.ts';
@@ -178,7 +177,7 @@ export const dev = defineCommand({
     if (values.upgrade) {
       await upgradeDevNetwork(layout);
       output.note(
-        `the network gets rules ${latestReleasedRules()} with its next epoch, unless it has them already: see \`anwansi node rules\``,
+        `the network gets rules ${defaultRules} with its next epoch, unless it has them already: see \`anwansi node rules\``,
       );
     }
     output.note(

@@ -23,7 +23,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../../protocol/receipt/trust/trust.ts';
-import { defaultRules, latestReleasedRules } from '../../../protocol/versions.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { abortable } from '../../base/async.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../../base/files.ts';
@@ -354,10 +354,9 @@ function checkedOrigins(given: readonly string[]): readonly string[] {
  * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
-  const latest = latestReleasedRules();
-  if (genesis.version >= latest) return;
-  checkUpgrade(genesis, latest);
-  for (const { paths } of seats) await writeReady(paths, latest);
+  if (genesis.version >= defaultRules) return;
+  checkUpgrade(genesis, defaultRules);
+  for (const { paths } of seats) await writeReady(paths, defaultRules);
 }
 
 /** Other settings in the file are ignored, so that it can be a node's config.toml. */
