@@ -55,6 +55,15 @@ export function hasLargeOrders(
   return featuresOf(rulesOf(status, genesis)).largeOrders;
 }
 
+/** Whether a group may have to wait for a validator that is down. With certificates, none does. */
+export function waitsForDownSeat(
+  { genesis }: Pick<TableSession, 'genesis'>,
+  status: Pick<Status, 'rules' | 'heard' | 'seats'> | undefined,
+): boolean {
+  if (status === undefined || featuresOf(rulesOf(status, genesis)).certificateLanes) return false;
+  return status.heard.length < status.seats;
+}
+
 function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {
   const basis = orderBases.get(hex(table));
   if (basis === undefined || basis.status.catchUp !== undefined) return null;

@@ -95,7 +95,7 @@ export type WriterParts = {
   /** Whether the network has large orders, and the table's number of pages, as far as is known. */
   readonly isLarge: () => boolean;
   readonly pages: () => number;
-  /** Whether the node has not heard from some validator lately. */
+  /** Whether a validator is down, and the rules let a group wait for it. */
   readonly isSeatDown?: () => boolean;
   /** Whether the node says that the order with this tag is waiting or running. */
   readonly isQueued?: (tag: string) => Promise<boolean>;

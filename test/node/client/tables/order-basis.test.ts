@@ -1,0 +1,16 @@
+// Goal: a writer gives up its pace for a validator that is down only if groups wait for that validator. Under
+// rules 7 they do not, and an order that expires in an overlong queue pays.
+// Method: ask with the status of a node that has heard from three or four validators.
+import { expect, test } from 'vitest';
+import { waitsForDownSeat } from '../../../../node/client/tables/write/order-basis.ts';
+import { hiddenWorld } from '../../../support/ledger/world.ts';
+
+const session = { genesis: hiddenWorld(4, 1, { version: 6 }).genesis };
+
+test.each([
+  [6, [0, 1, 2], true],
+  [6, [0, 1, 2, 3], false],
+  [7, [0, 1, 2], false],
+])('with rules %i and the validators %j of four, groups wait: %s', (rules, heard, expected) => {
+  expect(waitsForDownSeat(session, { rules, heard, seats: 4 })).toBe(expected);
+});
