@@ -315,6 +315,9 @@ describe('released programs', () => {
     ['runtime/javascript-2', '7d7a102bc820d8e555f0ce36ccb68090'],
     ['runtime/javascript-2/encoder', '89078391849cde51eab910ccab12e0ce'],
     ['runtime/javascript-2/modules', '12c55e50267af69187f86d820a1eeb1b'],
+    ['runtime/javascript-3', '8394616639ef5105ddd56d645f03ffa6'],
+    ['runtime/javascript-3/modules', '29d2f2840bfe4bb449bf70ceb9f5e003'],
+    ['runtime/javascript-3/native', '26e2fb8d04552e9bba1c9e8d2d63c09b'],
     ['runtime/transactions', '33861806d8c2ab8b22e32d3da36ccde2'],
     ['jobs/matmul/source', '0406b404580860eb7235eaf83422e7a6'],
     ['jobs/matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
@@ -363,13 +366,16 @@ describe('released programs', () => {
     expect(await hashOfBuild({ 'program.js': program })).toBe('ed27221a795bc9e747c46f084c746482');
   });
 
-  test('so does a job of runtime 2: the check for promises, and the names of packages', async () => {
+  test.each([
+    [2, '99a82049eff4aa600ac6fb61dad561c2'],
+    [3, '1d2bdc66e4a8a76340e0380eb4941336'],
+  ] as const)('so does a job of runtime %i, with a package', async (runtime, expected) => {
     const files = {
       'program.js': "export { map } from 'size';\nexport const combine = (a, b) => a + b;\n",
       'node_modules/size/package.json': '{"name":"size","version":"1.0.0"}',
       'node_modules/size/index.js': 'exports.map = (item) => item.length;\n',
     };
-    expect(await hashOfBuild(files, { runtime: 2 })).toBe('99a82049eff4aa600ac6fb61dad561c2');
+    expect(await hashOfBuild(files, { runtime })).toBe(expected);
   });
 
   test('the frozen library of definitions is that of release 0.7', (context) => {
@@ -381,7 +387,11 @@ describe('released programs', () => {
     expect(Object.entries(definitionSources(2))).toEqual(released);
   });
 
-  test('so does a definition: its library, the encoder and the provided modules', async () => {
+  // The build has the library of definitions, the compiled functions and the provided modules.
+  test.each([
+    [2, 'd9182f27cdaccea26392e64c9ccce5da'],
+    [3, '2761d3b5e4fdf05a39b68998f57115dd'],
+  ] as const)('a definition of runtime %i builds to the same bytes', async (runtime, expected) => {
     const program = [
       "import * as crypto from 'anwansi:crypto';",
       "import * as fields from 'anwansi:private';",
@@ -391,8 +401,6 @@ describe('released programs', () => {
       'const names = data.query(() => [crypto, fields, requests, table].flatMap(Object.keys));',
       'export default table.defineTable(data, { names });',
     ].join('\n');
-    expect(await hashOfBuild({ 'program.js': program }, { runtime: 2, isTable: true })).toBe(
-      'd9182f27cdaccea26392e64c9ccce5da',
-    );
+    expect(await hashOfBuild({ 'program.js': program }, { runtime, isTable: true })).toBe(expected);
   });
 });

@@ -28,7 +28,7 @@
  * program gets a second library, which checks and encodes its values. Runtime 2 never changes either.
  * *Runtime 3* replaces its transactions with `programs/runtime/javascript-3/`, which has a third library, and
  * gets the current `node/definition/` in place of a frozen copy (`definition-module.ts`). Its snapshot is
- * smaller (`trim-heap.ts`).
+ * smaller (`trim-heap.ts`). It is released too, so freeze a copy of that folder before you change its code.
  *
  * The module also carries the script as text, for readers of its receipts. The same sources and
  * versions give the same bytes.
