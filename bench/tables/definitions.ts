@@ -119,7 +119,7 @@ export const definitions: Benchmark = {
   question: 'What does a definition cost, compared with a program that is written by hand?',
   run: (effort) =>
     withCleanup(async (cleanup) => {
-      const { urls, stop } = await startValidators(packageRoot, 6, 4);
+      const { urls, stop } = await startValidators(packageRoot);
       cleanup.push(stop);
       const peer = await openTransfers(peerEntry, urls);
       const own = [];

@@ -101,7 +101,7 @@ const comparisons: readonly SiteComparison[] = [
   {
     what: 'rules 6, payments of `ledger2`: packed rate',
     unit: '/s',
-    name: 'format 2',
+    name: 'rules 6',
     shape: { name: 'ledger2', rowCount },
     seats: 4,
     measure: async ({ send, stored }) => {
@@ -113,7 +113,7 @@ const comparisons: readonly SiteComparison[] = [
   {
     what: `a bulk operation of ${formatNumber(rowCount / 10)} transfers on ${bulkSeats} validators: processor time`,
     unit: 'ms',
-    name: 'rules 7',
+    name: 'format 2',
     shape: { name: 'bank', rowCount: rowCount / 10 },
     seats: bulkSeats,
     measure: async ({ bulk, stored, pid }) => {

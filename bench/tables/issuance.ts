@@ -117,7 +117,7 @@ export const issuance: Benchmark = {
   name: 'issuance',
   question: 'How long does a heavy bulk batch take, on idle and on overloaded validators?',
   run: async () => {
-    const { urls, pid, stop } = await startValidators(packageRoot, 6);
+    const { urls, pid, stop } = await startValidators(packageRoot);
     return measure(urls[0]!, pid).finally(stop);
   },
 };

@@ -193,11 +193,11 @@ export const writersPayments: Benchmark = {
   stopShared: ledgers.stop,
 };
 
-/** The comparison of `writersPayments` under rules 7, with only the faster kind of PBFT. */
+/** The comparison of `writersPayments`, with only the faster kind of PBFT. */
 export async function paymentsAgainstBlocks(runs: number): Promise<Row[]> {
   return withCleanup(async (cleanup) => {
     cleanup.push(own.stop);
-    const site = (await own.open(['rules 7'], ledger2))[0]!;
+    const site = (await own.open(['format 2'], ledger2))[0]!;
     const replicas = await openBenchReplicas(ledger2);
     cleanup.push(replicas.stop);
     await warmUp(site);

@@ -57,7 +57,7 @@ export const paymentsOverload: Benchmark = {
   question: 'Under overload, how many of the applied payments get their answer?',
   run: () =>
     withCleanup(async (cleanup) => {
-      const { urls, stop } = await startValidators(packageRoot, 6, 4);
+      const { urls, stop } = await startValidators(packageRoot);
       cleanup.push(stop);
       const { pay, appliedCount } = await openPayments(urls[0]!);
       await rateOf(flight, capacityMs, () => pay());

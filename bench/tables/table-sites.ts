@@ -17,8 +17,8 @@ import {
   type WriterAccounts,
 } from './writer-tables.ts';
 
-/** This checkout with rules 6 and either table format, or with rules 7, or the checkout in `BENCH_RELEASED`. */
-export type SiteName = 'format 2' | 'format 1' | 'rules 7' | 'the release';
+/** This checkout with either table format, or with rules 6 and format 2, or the checkout in `BENCH_RELEASED`. */
+export type SiteName = 'format 2' | 'format 1' | 'rules 6' | 'the release';
 
 export type TableSite = BenchTable &
   WriterAccounts & {
@@ -55,8 +55,8 @@ export function sitePool(): SitePool {
   const sites = new Map<string, TableSite>();
   const stops: (() => Promise<void>)[] = [];
   const start = async (name: SiteName, shape: TableShape, seats: number): Promise<TableSite> => {
-    const [root, rules] =
-      name === 'the release' ? [resolve(released!)] : [packageRoot, name === 'rules 7' ? 7 : 6];
+    const root = name === 'the release' ? resolve(released!) : packageRoot;
+    const rules = name === 'rules 6' ? 6 : undefined;
     const { urls, pid, stop } = await startValidators(root, rules, seats);
     stops.push(stop);
     const accounts = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });

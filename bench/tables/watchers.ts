@@ -58,7 +58,7 @@ export const watchers: Benchmark = {
   details: /stale/,
   run: (effort) =>
     withCleanup(async (cleanup) => {
-      const { urls, stop } = await startValidators(packageRoot, 6, 4);
+      const { urls, stop } = await startValidators(packageRoot);
       cleanup.push(stop);
       const { address, balances, pay } = await openPayments(urls[0]!);
       const script = new URL('watching-pages.ts', import.meta.url);

@@ -31,7 +31,7 @@ function build(entry: string): Promise<Uint8Array> {
 }
 
 async function measure(cleanup: (() => unknown)[]) {
-  const { urls, stop } = await startValidators(packageRoot, 6, 4);
+  const { urls, stop } = await startValidators(packageRoot);
   const folder = temporaryFolder('migration');
   cleanup.push(stop, () => removeTemporaryFolder(folder));
   const options = { node: createClient({ url: urls[0]! }), trust: 'dev', table: 'bank' } as const;
