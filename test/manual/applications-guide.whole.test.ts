@@ -1,13 +1,12 @@
 // Goal: the tutorials and the guide to applications work as they are written, and `table call` handles
 // retries and mistakes.
 // Method: follow the pages in one terminal, and then call the table that they have created.
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords, type World } from '../support/cli/command-line.ts';
-import { startDev } from '../support/cli/dev-process.ts';
 import { followWithEdits } from '../support/manual/edits.ts';
-import { blocksOf, codeBlock, devFlags } from '../support/manual/page.ts';
+import { blocksOf, codeBlock } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
 
 const install = 'docs/start/install.md';
@@ -35,10 +34,6 @@ test('a first transaction is applied, and a second is refused', async () => {
 
 test('payments and a bulk operation are split as the tutorial shows, and the receipt is verified', async () => {
   const page = 'docs/start/split-a-transition.md';
-  const [, flags, port] = /(.*) --api-port (\d+)/.exec(devFlags(page))!;
-  const second = await startDev(flags!, { place: terminal.place });
-  onTestFinished(async () => void (await second.stop()));
-  terminal.adapt = (text) => text.replace(`http://127.0.0.1:${port}`, second.api);
   // Hashes and draws differ between runs, and a slow validator adds a column.
   const stable = (text: string): string[] =>
     text.split('\n').flatMap((line) => {
