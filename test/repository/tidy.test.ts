@@ -239,7 +239,7 @@ const rules = {
       .map((call) => `${call}: use node/base/awake.ts`);
   },
   'only the table of versions compares a version of the rules with a number': (path, text) => {
-    if (!/^(protocol|node|pages)\//.test(path)) return [];
+    if (!/^(protocol|node|pages)\//.test(path) || path === 'protocol/versions.ts') return [];
     return rulesCompared.exec(codeOf(text))?.slice(0, 1) ?? [];
   },
   'no test is passed over without a reason beside it': (path, text) => {

@@ -23,7 +23,7 @@ import {
   isDevGenesis,
   parseTrust,
 } from '../../../protocol/receipt/trust/trust.ts';
-import { defaultRules } from '../../../protocol/versions.ts';
+import { defaultRules, hasReleasedSuccessor } from '../../../protocol/versions.ts';
 import { abortable } from '../../base/async.ts';
 import { defaultSeatCount } from '../../base/defaults.ts';
 import { makeFolder, writeSecretOnce, writeWhole } from '../../base/files.ts';
@@ -354,7 +354,7 @@ function checkedOrigins(given: readonly string[]): readonly string[] {
  * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
-  if (genesis.version >= defaultRules) return;
+  if (!hasReleasedSuccessor(genesis.version)) return;
   checkUpgrade(genesis, defaultRules);
   for (const { paths } of seats) await writeReady(paths, defaultRules);
 }

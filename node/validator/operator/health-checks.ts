@@ -1,6 +1,6 @@
 /** The health checks of a running node: disk, lanes, clock, peers, quorum. */
 
-import { defaultRules } from '../../../protocol/versions.ts';
+import { isReleasedVersion } from '../../../protocol/versions.ts';
 import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import type { Finding, Peer } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
@@ -157,7 +157,7 @@ function rulesFinding({ node }: FindingParts): readonly Finding[] {
     ];
   }
   const { version } = view.ready[0]!;
-  const isAwaited = node.seat !== null && view.own !== version && version <= defaultRules;
+  const isAwaited = node.seat !== null && view.own !== version && isReleasedVersion(version);
   return [
     {
       name,

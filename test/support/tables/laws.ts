@@ -35,7 +35,9 @@ export function liveTable(seed: number, batches: number, moreLiars = 0) {
   const { below } = chance;
   const seats = [4, 7, 10][seed % 3]!;
   const bad = (seats - 1) / 3;
-  const world = new TableWorld(seats, seed, { epochMs: 20_000, leastBond: 10n });
+  // Rules 6 have hidden lanes, and rules 7 have certificates.
+  const version = 6 + (seed % 2);
+  const world = new TableWorld(seats, seed, { version, epochMs: 20_000, leastBond: 10n });
   const liars = chance
     .shuffled(seats)
     .slice(0, below(bad + 1) * Number(moreLiars === 0) + moreLiars);

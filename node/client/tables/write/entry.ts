@@ -115,7 +115,7 @@ export function checkInstallable(
   if (!hasLargeOrders(session, status))
     throw new TableError(
       'TABLE_TRANSACT_UNSUPPORTED',
-      'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --template step`, or ask the operators to switch the network to rules 6',
+      'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --template step`, or ask the operators to switch the network to rules 6 or later',
     );
   if (head !== undefined && head.format === 1) throw needsFormat2(head.name);
 }

@@ -28,7 +28,7 @@ export function impliedCertificates(): (finalized: Finalized) => readonly StoreC
   let spanBytes = 0;
   return ({ blocks, overrun }) => {
     const { header } = blocks.at(-1)!;
-    // Networks of released rules keep showing the signers of old blocks.
+    // Networks with earlier rules keep showing the signers of old blocks.
     if (!featuresOf(header.version ?? 1).certificateLanes) return [];
     const bytes = blocks.reduce((sum, block) => sum + sealedBlockCodec.encode(block).length, 0);
     const previous = last;

@@ -273,12 +273,14 @@ test('a liar changes nothing, and a captured lane takes no more than the budget'
 });
 
 test('twin: three expiring jobs do not settle in the time that two take', () => {
+  begin(4, { version: 6 });
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
   world.step(order(1), order(2));
   expect(() => world.settle(table, null, 2)).toThrow('does not end');
 });
 
-test('orders without a result pay for no work', () => {
+test('under rules 6, orders without a result pay for no work', () => {
+  begin(4, { version: 6 });
   for (const seat of [0, 1, 2, 3]) world.roles.set(seat, 'silent');
   const sent = [order(1), order(2)];
   expect(world.step(...sent)).toEqual([null, null]);
@@ -303,7 +305,7 @@ test.each([
 );
 
 test('the votes of an earlier set of seats do not replace the confirmations', () => {
-  begin(4, { epochMs: 5_000, leastBond: 10n });
+  begin(4, { version: 6, epochMs: 5_000, leastBond: 10n });
   world.step([
     1,
     {
