@@ -14,7 +14,12 @@ import { trieScene } from '../support/tables/trie-scene.ts';
 
 const commit = '63ef2038';
 const load = createRequire(import.meta.url);
-const scenes = { 'format 1': tableScene, 'format 2': trieScene, transactions: partScene };
+const rules = 6;
+const scenes = {
+  'format 1': () => tableScene('1/5', rules),
+  'format 2': () => trieScene(rules),
+  transactions: () => partScene(rules),
+};
 
 function audit(entry: typeof audits, bytes: Uint8Array) {
   const auditProof = entry.isRowsProof(bytes) ? entry.auditRowsProof : entry.auditTableProof;

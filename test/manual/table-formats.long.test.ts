@@ -1,5 +1,5 @@
 // Goal: the conversion in docs/compatibility.md works as written, and the explorer shows tables of format 2.
-// Method: the command line in real processes, and Chromium, against a development network with rules 6.
+// Method: the command line in real processes, and Chromium, against a development network.
 // `SCREENSHOTS=FOLDER` saves pictures of the pages of a registry.
 
 import { cpSync } from 'node:fs';

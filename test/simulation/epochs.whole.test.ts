@@ -97,9 +97,12 @@ test('an equivocator is slashed, but not if nobody submits the evidence', async 
   expect(runEpochs(one, world).violations.join()).toMatch(/evidence: /);
 });
 
-/** Delivers each proposal again just after its epoch has ended, as a queue of validated gossip can. */
-function lateProposals(inner: Machine) {
-  const counts = { delivered: 0, kept: 0 };
+/**
+ * Delivers each proposal again just after its epoch has ended, as a queue of validated gossip can. Returns
+ * their number, and throws as soon as a node keeps one.
+ */
+function lateProposals(inner: Machine): number {
+  let delivered = 0;
   const queues = new WeakMap<object, Parameters<Machine['step']>[1][]>();
   const step: Machine['step'] = (state, input) => {
     const { epoch } = state.rules.ledger;
@@ -109,27 +112,27 @@ function lateProposals(inner: Machine) {
     if (state.rules.ledger.epoch === epoch) return { state, effects };
     for (const late of queues.get(state) ?? []) {
       effects.push(...inner.step(state, { ...late, now: input.now }).effects);
-      counts.delivered += 1;
+      delivered += 1;
     }
     queues.delete(state);
-    counts.kept += [...state.tree.values()].filter(({ header }) => header.epoch === epoch).length;
+    if ([...state.tree.values()].some(({ header }) => header.epoch === epoch))
+      throw new Error('a late proposal was kept');
     return { state, effects };
   };
   for (const seed of [0, 4]) {
     const one = { ...epochCaseOf(seed, 4), seats: 4, weather: 'shuffled', role: 'none' } as const;
     runEpochs(one, epochWorld(one, { newcomers: 1, machine: { ...inner, step } }));
   }
-  return counts;
+  return delivered;
 }
 
 test('a proposal that waited in a queue does not enter the next epoch', async () => {
-  const { delivered, kept } = lateProposals(realMachine);
-  expect(delivered).toBeGreaterThan(0);
-  expect(kept).toBe(0);
+  expect(lateProposals(realMachine)).toBeGreaterThan(0);
   const cut = {
     file: 'replica/tree.ts',
     text: ' || header.epoch !== state.rules.ledger.epoch',
     by: '',
   };
-  expect(lateProposals(await loadMachine([cut])).kept).toBeGreaterThan(0);
+  const twin = await loadMachine([cut]);
+  expect(() => lateProposals(twin)).toThrow('a late proposal was kept');
 });

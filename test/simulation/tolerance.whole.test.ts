@@ -9,7 +9,8 @@ test.each([
 ])(
   'matches the prediction with $crashed of 10 seats down and $lossPercent % message loss',
   (row) => {
-    const found = measured(row, 1);
+    // The 20 jobs of one world are too few to rule out the prediction for no crashes.
+    const found = measured(row, 2);
     expect(deviations(found, row)).toEqual([]);
     expect(deviations(found, { ...row, crashed: 0 })).toContain('firstDraw');
   },

@@ -1,6 +1,7 @@
 // Goal: the explorer and the commands show who computed a transition, and mark only what is proved.
 // Method: four validators, of which one lies and one is stopped, apply a bulk batch. Their own lanes are the
 // oracle. A dishonest node is the real one with some of its answers replaced.
+// The network has rules 6, whose tables have hidden lanes. split-certified.whole.test.ts has rules 7.
 
 import { writeFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
@@ -67,7 +68,7 @@ const inventedSigner = forging(({ logs }) => ({
 const pruned = () => ({ ...listing([]), history: { ...real.history, start: () => 1e6 } });
 
 beforeAll(async () => {
-  network = await startTestNetwork({ faulty: 1, fault: 'wrong-result' });
+  network = await startTestNetwork({ rules: 6, faulty: 1, fault: 'wrong-result' });
   real = network.nodes[0]!;
   real.watch((event) => {
     if (event.kind !== 'final') return;

@@ -7,7 +7,7 @@ import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
 import { startDev } from '../../support/cli/dev-process.ts';
 import { wrongClock } from '../../support/wrong-clock.ts';
 
-test.each([5, 6])('under rules %i, every kind of command works after the pause', async (rules) => {
+test.each([5, 7])('under rules %i, every kind of command works after the pause', async (rules) => {
   const place = newPlace();
   onTestFinished(place.remove);
   writeFileSync(join(place.directory, 'accounts.csv'), 'id,cents\nann,100\nbob,0\n');

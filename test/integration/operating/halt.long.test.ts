@@ -13,7 +13,7 @@ import { inspect, startFleet } from '../../support/nodes/process-network.ts';
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 150_000, interval: 250 });
 
-test.each([5, 6])('a halted network of rules %i is resumed by its operators', async (rules) => {
+test.each([5, 7])('a halted network of rules %i is resumed by its operators', async (rules) => {
   const fleet = await startFleet(4, { rules, to: 10_000 });
   onTestFinished(fleet.remove, 60_000);
   const place = newPlace();

@@ -19,9 +19,9 @@ const { place, directory, bytesOf, command, startDev } = releasedPlace();
 test('dev --upgrade switches to the latest released rules, and node rules handles a stopped node and bad arguments', async () => {
   const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
   const client = createClient({ url: first.api });
-  await until('the rules change', async () => (await client.status()).rules === 6);
+  await until('the rules change', async () => (await client.status()).rules === 7);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
-    version: 6,
+    version: 7,
     latest: 7,
     ready: [],
   });

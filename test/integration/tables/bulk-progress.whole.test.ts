@@ -20,10 +20,10 @@ type Round = NonNullable<TableView['run']> & { progress: RoundProgress };
 const isRound = (run: TableView['run']): run is Round => run?.stage === 'step' && !!run.progress;
 const isRedrawn = (run: TableView['run']) => isRound(run) && run.progress.redraws > 0;
 
-/** The views of a round over all rows. If `isSlow`, no program runs until more seats are drawn. */
+/** The views of a round over all rows. No program runs until a final block's view fulfills `waitsFor`. */
 async function observeRound(
-  isSlow: boolean,
-  options: Pick<EmbeddedOptions, 'faulty' | 'fault' | 'parameters'>,
+  waitsFor: ((run: TableView['run']) => boolean) | null,
+  options: Pick<EmbeddedOptions, 'faulty' | 'fault' | 'parameters' | 'rules'>,
 ) {
   const nonce = randomBytes(32);
   const network = await startTestNetwork({ nonce, inMemory: true, ...options });
@@ -32,16 +32,16 @@ async function observeRound(
   await tables.create('t', { program: await buildExample('bank'), rows });
 
   const runs: TableView['run'][] = [];
-  const redrawn = Promise.withResolvers<void>();
+  const released = Promise.withResolvers<void>();
   network.nodes[0]!.watch((event) => {
     if (event.kind !== 'final') return;
     const { run } = workView(new StateCursor(event.chain.map), tables.address('t'), () => null);
     runs.push(run);
-    if (isRedrawn(run)) redrawn.resolve();
+    if (waitsFor?.(run)) released.resolve();
   });
   const { render } = network.executor;
   vi.spyOn(network.executor, 'render').mockImplementation(async (...call) => {
-    if (isSlow) await redrawn.promise;
+    if (waitsFor !== null) await released.promise;
     runs.push((await tables.status('t')).run);
     return render(...call);
   });
@@ -70,8 +70,15 @@ function logOf(runs: readonly Round[]): string {
   return log;
 }
 
-test('slow validators are named as late, and the node counts the parts that it has run', async () => {
-  const runs = await observeRound(true, { faulty: 0, fault: null });
+test('the node counts the parts that it has run in a long round', async () => {
+  const runs = await observeRound(isRound, { faulty: 0, fault: null });
+  const own = runs.flatMap(({ progress }) => progress.ownParts ?? []);
+  expect(own.some(({ done, total }) => done > 0 && done < total)).toBe(true);
+  expect(logOf(runs)).toMatch(/running 4 parts, \d accepted; this node has run [1-9] of its \d$/m);
+});
+
+test('under rules 6, slow validators are named as late, and the node counts the parts that it has run', async () => {
+  const runs = await observeRound(isRedrawn, { rules: 6, faulty: 0, fault: null });
   expect(runs[0]!.progress).toMatchObject({ acceptedParts: 0, redraws: 0, late: [] });
   expect(runs.find(isRedrawn)!.progress.late.length).toBeGreaterThanOrEqual(2);
   const own = runs.flatMap(({ progress }) => progress.ownParts ?? []);
@@ -83,9 +90,14 @@ test('slow validators are named as late, and the node counts the parts that it h
   expect(log).toMatch(/running 4 parts, \d accepted; this node has run [1-9] of its \d$/m);
 });
 
-test('a wrong result causes another draw without a missed deadline', async () => {
+test('under rules 6, a wrong result causes another draw without a missed deadline', async () => {
   const parameters = { commitWindowMs: 600_000, revealWindowMs: 600_000 };
-  const runs = await observeRound(false, { faulty: 1, fault: 'wrong-result', parameters });
+  const runs = await observeRound(null, {
+    rules: 6,
+    faulty: 1,
+    fault: 'wrong-result',
+    parameters,
+  });
   expect(runs.flatMap(({ progress }) => progress.late)).toEqual([]);
 
   const notes = logOf(runs).match(/^round 1: .*$/gm);

@@ -38,6 +38,7 @@ test.each([
   [5, 1, lost],
   [6, 1, { kind: 'done' }],
   [6, 2, { kind: 'done' }],
+  [7, 2, { kind: 'done' }],
 ])('with rules %i and format %i, the other order ends as %o', async (version, format, other) => {
   const { nodes, start, stop, losePages, directoryOf } = await seatsOf(4, { version });
   await start(seats, sharing);

@@ -35,7 +35,7 @@ const withOther = (at: number) => rows.with(at, { ...rows[at]!, value: { text: '
 const lost = { code: 'TABLE_PAGES_LOST' };
 
 beforeAll(async () => {
-  fleet = await startFleet(4, { rules: 6 });
+  fleet = await startFleet(4);
   tables = await openTables({ node: fleet.client(0) });
   await tables.create('t', { rows, separator: '/' });
   await untilHeld();

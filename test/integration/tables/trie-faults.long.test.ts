@@ -34,7 +34,7 @@ test.each(someOf(setups, 2))('$count validators that hold $holds lose nothing', 
   const tolerated = (count - 1) / 3;
   const nodeOptions = holds === 'shares' ? onlyShares : [];
   // One more validator, which leaves.
-  const fleet = await startFleet(count + 1, { rules: 6, epochMs: 6_000, started: [], nodeOptions });
+  const fleet = await startFleet(count + 1, { epochMs: 6_000, started: [], nodeOptions });
   onTestFinished(fleet.remove, 60_000);
   for (const { paths } of fleet.machines)
     appendFileSync(paths.config, '\n[blobs]\npage_scrub_seconds = 3\n');

@@ -22,15 +22,15 @@ import { tableAddress } from '../../../protocol/table/encoding/change.ts';
 import { tableFailure } from '../../../protocol/table/failure.ts';
 import { pathOf } from '../../../protocol/table/holders.ts';
 import { pageFinder } from '../../../protocol/table/legacy/page.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { devWorld } from '../ledger/world.ts';
 import { piecesOf } from '../receipt/state-proof-scene.ts';
 import { drawRows, linesOf } from './model.ts';
 import { TableWorld } from './world.ts';
 
 /** Builds the scene with the keys of a development network. */
-export function tableScene(adversary: AdversaryName = '1/5') {
-  const genesis = adversary === 'quorum' ? { version: 6 } : {};
-  const world = new TableWorld(4, 1, genesis, devWorld(4).keys);
+export function tableScene(adversary: AdversaryName = '1/5', version = defaultRules) {
+  const world = new TableWorld(4, 1, { version }, devWorld(4).keys);
   const table = world.create({ lossExponent: 6, adversary });
   const rows = [...drawRows(stream(hash('dev', 'table scene')), 30), ['a', { cents: 70 }]];
   world.apply(table, rows, { isEdit: true });

@@ -122,11 +122,11 @@ test('an existing genesis is not overwritten without --force', async () => {
   }
 });
 
-test('a new network has version 6, unless it is free and open to all or asks for version 1', async () => {
+test('a new network has version 7, unless it is free and open to all or asks for version 1', async () => {
   const words = ['--validator', ...four];
   // The only submitter cannot afford two seats, which would be enough to halt the network.
   expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
-    version: 6,
+    version: 7,
     epochMs: 86_400_000,
     leastBond: 501n,
   });
@@ -137,7 +137,7 @@ test('a new network has version 6, unless it is free and open to all or asks for
   const free = [...words, '--contracts', 'none'];
   expect(await made(free)).toMatchObject({ version: 1 });
   expect(await made([...free, '--account', `${four[0]}=1`])).toMatchObject({
-    version: 6,
+    version: 7,
     epochMs: 0,
   });
 });
