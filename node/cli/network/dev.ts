@@ -7,11 +7,7 @@ import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
-import {
-  defaultRules,
-  featuresOf,
-  latestRules,
-} from '../../../protocol/versions.ts';
+import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
 import { limitHeapGrowth } from '../../base/heap.ts';
