@@ -256,7 +256,10 @@ const log = defineCommand({
       ...countOption('N', 'Maximum number of transitions, and of changes.', 1, 8_192),
       default: 20,
     },
-    number: countOption('N', 'Show only this transition, and verify its receipt.'),
+    number: countOption(
+      'N',
+      'Show only this transition, and verify its receipt. N is the first column, not the version.',
+    ),
     receipt: fileOption('Output file for that receipt.'),
     ...outcomeOptions,
   },
