@@ -25,7 +25,7 @@ export function checkOwner({ motions, seats }: EpochView, owner: string): void {
     throw catalogued(
       'SEAT_UNKNOWN',
       `account ${owner} owns no seat that can vote`,
-      'A founder’s seat owns itself, so leave out --key-file on its node. Otherwise give the owner’s key.',
+      'Give the key of the seat’s owner with --key-file. If a founder has not run `node entrust`, its seat owns itself, so leave out --key-file on its node.',
     );
 }
 

@@ -303,7 +303,7 @@ export const nodeAdmit = defineCommand({
         throw catalogued(
           'SEAT_UNKNOWN',
           `account ${hex(owner.publicKey)} owns no seat`,
-          'Only seat owners can admit validators. A founder’s seat owns itself, so leave out --key-file on its node. Otherwise give the owner’s key.',
+          'Only seat owners can admit validators. Give the owner’s key with --key-file. If a founder has not run `node entrust`, its seat owns itself, so leave out --key-file on its node.',
         );
       const {
         document,

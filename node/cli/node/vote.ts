@@ -167,6 +167,7 @@ async function vote(session: SeatState, values: MotionValues): Promise<void> {
       `The next motion has the number ${before.motions.next}: ${voteCommand(before.motions.next, details)}`,
     );
 
+  context.output.repeating(() => 'A vote is safe to repeat, because each motion passes only once.');
   const action = { kind: 'motion', number, change } as const;
   const outcome = await orderActions(client, owner, [action], context).catch((error: unknown) => {
     const code = error instanceof ProtocolError ? error.code : null;
@@ -192,7 +193,7 @@ async function vote(session: SeatState, values: MotionValues): Promise<void> {
   const subject = `motion ${number}, to ${limitChangeText(details)},`;
   const text = passed
     ? `${subject} has passed`
-    : `${subject} has ${seats} of the ${needed} votes that it needs\nthe other owners vote with: ${voteCommand(number, details)}`;
+    : `${subject} has ${seats} of the ${needed} votes that it needs\nthe other owners vote, each with its own key: ${voteCommand(number, details)}`;
   const { id: transaction = null, height = null } = outcome ?? {};
   context.output.result(
     { transaction, height, number, change: details, passed, seats, needed },

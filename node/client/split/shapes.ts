@@ -93,7 +93,7 @@ export const uncertifiedText = 'not certified in time';
 export function groupText(job: JobSplit): string {
   return isSplitGroup(job)
     ? 'Several lanes ran these transactions in parts. The merge ran any call whose part was late, or whose reads had changed.'
-    : 'These messages ran on one lane. Bulk batches are split among lanes, and under rules 7, so are heavy groups of transactions.';
+    : 'These messages ran on one lane. Bulk batches are split among lanes, and under rules 7, so are transactions, if the previous group had many expensive calls with few conflicts.';
 }
 
 /** @param quote - Makes a key safe to show, because writers choose it. */
