@@ -131,8 +131,8 @@ export const bugs: readonly PlantedBug[] = [
   {
     name: 'one confirmed bucket is enough',
     file: 'protocol/ledger/tables/storing.ts',
-    original: '.every(isSafe)',
-    replacement: '.some(isSafe)',
+    original: 'tableHolders(head, seats).every(',
+    replacement: 'tableHolders(head, seats).some(',
   },
   {
     name: 'confirmations of different seat sets add up',

@@ -281,6 +281,13 @@ describe('the profile', () => {
     expect(profileOf([0, [...ranges, 'a'], []]).reads).toBe(32_769);
   });
 
+  test('pauses while it reads long footprints, and while it compares many reads', () => {
+    const profiler = new Profiler();
+    const footprint = JSON.stringify([1, new Array(4_096).fill('accounts/ama'), []]);
+    expect([...profiler.add(new Uint8Array(1), [footprint])]).not.toEqual([]);
+    expect([...profiler.finish()].length).toBeGreaterThanOrEqual(4);
+  });
+
   test('is null without calls', () => {
     expect(unpaced(new Profiler().finish())).toBe(null);
   });
@@ -348,7 +355,7 @@ test('the parts of a full group cover its last order, and none of those that do 
 
 describe('a part', () => {
   /** The records of the first of two parts, whose task has other limits. */
-  function recordsWith(steps: readonly Step[], limits: Partial<PartTask> = {}): readonly string[] {
+  function recordsOf(orders: readonly TableOrder[], limits: Partial<PartTask> = {}) {
     const host = hostOf();
     let records: readonly string[] = [];
     host.onParts = ({ parts: [first] }, record) => {
@@ -359,9 +366,11 @@ describe('a part', () => {
       records = record({ ...first!, open });
       return { records: [] };
     };
-    host.run(runGroup({ terms, orders: [orderOfSteps(linesOfSteps(16, () => steps))] }));
+    host.run(runGroup({ terms, orders }));
     return records;
   }
+  const recordsWith = (steps: readonly Step[], limits?: Partial<PartTask>) =>
+    recordsOf([orderOfSteps(linesOfSteps(16, () => steps))], limits);
   const recorded = (records: readonly string[]) => records.filter((line) => line !== '');
 
   test('has an empty line for each call that does not start, fails, or returns no text', () => {
@@ -378,6 +387,18 @@ describe('a part', () => {
     // The rows of this range are longer than its record.
     const range: Step[] = [['range', 'p/', 20]];
     expect(recorded(recordsWith(range, { bytes: bytesOf(range) })).length).toBeLessThan(8);
+  });
+
+  test('does not count the record of a call that has exceeded the fuel of its order', () => {
+    const orderOf = (hint: number, fuelMax = 2n ** 33n) =>
+      orderOfSteps(
+        linesOfSteps(8, () => []),
+        { fuelMax, hints: new Uint8Array(8).fill(hint) },
+      );
+    const orders = [orderOf(1, 1n), orderOf(1), orderOf(2)];
+    const records = recordsOf(orders);
+    expect(recorded(records)).toHaveLength(8);
+    expect(recordsOf(orders, { bytes: records.join('').length })).toEqual(records);
   });
 });
 

@@ -62,6 +62,10 @@ function begin(
 
 const deposit = (key = 'a') => [key, { kind: 'deposit', cents: 1 }];
 const cursor = () => new StateCursor(world.tip.map);
+const keysUnder = (prefix: string) =>
+  [...mapEntries(world.tip.map)]
+    .map(({ key }) => hex(key))
+    .filter((key) => key.startsWith(hex(utf8(prefix))));
 const itemOf = (signed: SignedStatement) => ({ kind: 'statement', signed }) as const;
 const ordering = (change: TableChangeOf<'order'>, account = 1) =>
   world.signed(world.keys.account(account), { kind: 'table', change });
@@ -133,11 +137,7 @@ describe('a write', () => {
         expect(centsOf(world.host.rows(world.head(table).root))).toBe(count);
       }
       expect(world.surplus()).toBe(0n);
-      expect(
-        [...mapEntries(world.tip.map)].filter(({ key }) =>
-          hex(key).startsWith(hex(utf8('certified/'))),
-        ),
-      ).toEqual([]);
+      expect(keysUnder('certified/')).toEqual([]);
     },
   );
 
@@ -155,6 +155,16 @@ describe('a write', () => {
     expect([centsOf(world.host.rows(world.head(table).root)), world.surplus()]).toEqual([60, 0n]);
     const [job] = world.run([world.job({ program: utf8('a job') }, { nonce: 1_000n })]);
     expect(laneKindOf(world.record(job!)!)).toBe('hidden');
+  });
+
+  test("in bulk does not store the value of a round's lane in the state", () => {
+    begin(7);
+    const lines = Array.from({ length: 60 }, (_, at) => deposit(`k${at}`));
+    world.step([0, world.request(table, lines, { fuel: 2n ** 28n, budget: 10n ** 8n })]);
+    for (let blocks = 0; blocks < 10 && scriptedLanes(world).length < 2; blocks++) world.step();
+    const [lane] = scriptedLanes(world);
+    expect(world.block([itemOf(lane!.due()!)], { stepMs: 100 })).toEqual([]);
+    expect([scriptedLanes(world).length, keysUnder('result/')]).toEqual([1, []]);
   });
 
   test('tells a transaction the rules, and of a seal, only from rules 7', () => {
@@ -608,8 +618,10 @@ describe('a group that nobody finishes', () => {
     for (const leader of [0, 1, 2]) lead(leader, 3_000);
     for (const _ of [0, 1, 2, 3, 4]) lead(3, 4_000);
     expect(world.outcome(1, order)).toBeNull();
+    expect(keysUnder('due/')).not.toEqual([]);
     lead(0, 100);
     expect(endOf(world.outcome(1, order)!.record)).toBe('TABLE_JOB_FAILED');
+    expect(keysUnder('due/')).toEqual([]);
   });
 
   test.each([
