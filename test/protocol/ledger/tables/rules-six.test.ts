@@ -19,6 +19,7 @@ import {
 import { groupWriter, orderStore } from '../../../../protocol/ledger/tables/order-store.ts';
 import { approvalsOf } from '../../../../protocol/ledger/tables/owners.ts';
 import { changeTable } from '../../../../protocol/ledger/tables/tables.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { historyFaults } from '../../../../protocol/receipt/table/history.ts';
 import {
   type RecordedRun,
@@ -604,6 +605,22 @@ describe('an order of transactions', () => {
     world.settle(table);
     expect(endOf(world.outcome(...waiting)!.record)).toBe('TABLE_DELETED');
     expect(world.outcome(...waiting)).toMatchObject({ entry: 'transact', outcomes: null });
+  });
+
+  test('is refused for its program before its format', () => {
+    const program = blobCid(utf8('another program'));
+    expect(send(...order(1, [['a', 1]], { ...transacting, program }))).toBe('TABLE_OTHER_PROGRAM');
+  });
+
+  test('has no outcomes if its table is deleted while it runs', () => {
+    begin({ separator: '/' });
+    const sent = order(1, [['a', 1]], transacting);
+    world.step(sent);
+    world.step([0, { kind: 'delete', table }]);
+    world.settle(table);
+    expect(world.outcome(...sent)!.log).not.toBeNull();
+    expect(endOf(world.outcome(...sent)!.record)).toBe('TABLE_DELETED');
+    expect(world.outcome(...sent)).toMatchObject({ entry: 'transact', outcomes: null });
   });
 
   test('ends with the root of its outcomes, which its group logs, and other orders have none', () => {
