@@ -389,6 +389,13 @@ describe('a part', () => {
     expect(recorded(recordsWith(range, { bytes: bytesOf(range) })).length).toBeLessThan(8);
   });
 
+  test('may read exactly its limit on the bytes of rows', () => {
+    const range: Step[] = [['range', 'p/', 20]];
+    const counts = (bytes: number) => recorded(recordsWith(range, { bytes })).length;
+    const oneCall = [...Array(2_000).keys()].find((bytes) => counts(bytes) === 1)!;
+    expect([8 * oneCall - 1, 8 * oneCall].map(counts)).toEqual([7, 8]);
+  });
+
   test('does not count the record of a call that has exceeded the fuel of its order', () => {
     const orderOf = (hint: number, fuelMax = 2n ** 33n) =>
       orderOfSteps(
