@@ -402,7 +402,12 @@ describe('a part', () => {
         linesOfSteps(8, () => []),
         { fuelMax, hints: new Uint8Array(8).fill(hint) },
       );
-    const orders = [orderOf(1, 1n), orderOf(1), orderOf(2)];
+    const ordersWith = (fuelMax: bigint) => [orderOf(1, fuelMax), orderOf(1), orderOf(2)];
+    // The most fuel that is too little for one call, so that the program itself still returns.
+    let fuelMax = 0n;
+    for (let step = 2n ** 32n; step > 0n; step /= 2n)
+      if (recorded(recordsOf(ordersWith(fuelMax + step))).length === 8) fuelMax += step;
+    const orders = ordersWith(fuelMax);
     const records = recordsOf(orders);
     expect(recorded(records)).toHaveLength(8);
     expect(recordsOf(orders, { bytes: records.join('').length })).toEqual(records);
