@@ -40,8 +40,7 @@ const messages = {
     possible: readonly number[];
   }) => {
     const { from, to, possible } = detail;
-    if (from === to)
-      return `this network has run rules ${to} since its start, so it needs no switch`;
+    if (from === to) return `this network has run rules ${to} since its start`;
     if (possible.length === 0)
       return `this software has no upgrade for a running network of protocol version ${from}`;
     return `with this software a network of rules ${from} can change to rules ${possible.join(' or ')}, not to ${to}`;

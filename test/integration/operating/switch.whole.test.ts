@@ -51,7 +51,7 @@ test('dev --upgrade switches to the latest released rules, and node rules handle
       })
     ).err;
   expect(await printed(8)).toContain('can change to rules 4 or 5 or 6 or 7, not to 8');
-  expect(await printed(3)).toContain('has run rules 3 since its start');
+  expect(await printed(2)).toContain('has run rules 2 since its start');
   expect(await printed(7)).not.toContain('not released');
   expect(await rules('--ready 4')).toEqual({ own: 4 });
   for (const version of [2, 3, 8])
