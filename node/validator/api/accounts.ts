@@ -106,8 +106,8 @@ function transactionView(node: AnwansiNode, id: Uint8Array): TransactionView {
   const fate = node.transaction(id);
   if (fate === null)
     throw new ApiServerError({ code: 'API_TRANSACTION_UNKNOWN', transaction: hex(id) });
-  const { signed, state, height, reason, paid } = fate;
-  const { account, price, latestMs } = signed.transaction;
+  const { terms, state, height, reason, paid } = fate;
+  const { account, price, latestMs } = terms;
   return {
     id: hex(id),
     account: hex(account),

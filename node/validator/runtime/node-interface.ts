@@ -1,6 +1,6 @@
 /** The interface of a running node: its queries and its events. */
 
-import type { SignedTransaction } from '../../../protocol/account/transaction.ts';
+import type { SignedTransaction, Transaction } from '../../../protocol/account/transaction.ts';
 import type { SignedList } from '../../../protocol/attest/formats.ts';
 import type { Hex } from '../../../protocol/bytes.ts';
 import type { Certificate } from '../../../protocol/consensus/message.ts';
@@ -72,9 +72,11 @@ export type FinalBlock = {
 /** One page of duties, newest first. */
 export type DutyPage = { readonly data: readonly DutyView[]; readonly next: string | null };
 
+export type TransactionTerms = Pick<Transaction, 'account' | 'nonce' | 'price' | 'latestMs'>;
+
 /** The status of a transaction as of the last final block. */
 export type TransactionStatus = {
-  readonly signed: SignedTransaction;
+  readonly terms: TransactionTerms;
   readonly state: 'pending' | 'ordered' | 'gone';
   /** Height of the block that ordered the transaction, or null. */
   readonly height: number | null;

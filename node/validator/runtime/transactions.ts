@@ -20,10 +20,12 @@ import {
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
 import { batchMissingCode } from '../tables/batch-gate.ts';
 import type { Driver } from './driver.ts';
-import type { AnwansiNode } from './node-interface.ts';
+import type { AnwansiNode, TransactionTerms } from './node-interface.ts';
 
 /** Maximum number of remembered transactions, separately for local submissions and final blocks. */
 const knownCountMax = 4_096;
+/** A transaction can have 48 KiB, so only this many submissions are kept whole, and of the others their terms. */
+const wholeCountMax = 256;
 
 /** Tracks transactions in memory only, since none of them stays pending for more than a minute. */
 export type TransactionTracker = {
@@ -37,34 +39,45 @@ export type TransactionTracker = {
   /** The chain up to which blocks have been recorded; null before the first. */
   readonly chain: () => ChainState | null;
   readonly find: (id: Hex) => Entry | undefined;
+  /** A recent submission, which the pool may have dropped. */
+  readonly whole: (id: Hex) => SignedTransaction | undefined;
 };
 
 type Entry = {
-  readonly signed: SignedTransaction;
+  readonly terms: TransactionTerms;
   height: number | null;
   /** Why a block would have refused the transaction at the last status query before it expired. */
   refusal?: string | null;
   charge?: Charge | undefined;
 };
 
+function entryOf({ transaction }: SignedTransaction): Entry {
+  const { account, nonce, price, latestMs } = transaction;
+  // The account is copied, because a view would keep its whole block in memory.
+  return { terms: { account: new Uint8Array(account), nonce, price, latestMs }, height: null };
+}
+
 export function createTransactionBook(): TransactionTracker {
   const submitted = recent<Entry>(knownCountMax);
   const ordered = recent<Entry>(knownCountMax);
+  const whole = recent<SignedTransaction>(wholeCountMax);
   let last: ChainState | null = null;
   const find = (id: Hex): Entry | undefined => submitted.get(id) ?? ordered.get(id);
   return {
     find,
+    whole: whole.get,
     chain: () => last,
     add: (signed) => {
       const id = transactionHexId(signed.transaction);
-      submitted.set(id, find(id) ?? { signed, height: null });
+      submitted.set(id, find(id) ?? entryOf(signed));
+      whole.set(id, signed);
     },
     follow: (blocks, chain, charges) => {
       last = chain;
       for (const { header, items } of blocks)
         for (const signed of transactionsIn(items)) {
           const id = transactionHexId(signed.transaction);
-          const entry = submitted.get(id) ?? { signed, height: null };
+          const entry = submitted.get(id) ?? entryOf(signed);
           entry.height = header.height;
           entry.charge = charges?.get(id);
           ordered.set(id, entry);
@@ -75,7 +88,7 @@ export function createTransactionBook(): TransactionTracker {
 
 /** The transaction methods of the node's interface. */
 export function transactionAnswers(
-  { find, add, chain }: TransactionTracker,
+  { find, whole, add, chain }: TransactionTracker,
   driver: Pick<Driver, 'state' | 'take'>,
   lacksInputs: (signed: SignedTransaction) => boolean = () => false,
 ): Pick<AnwansiNode, 'submitTransaction' | 'transaction'> {
@@ -120,24 +133,24 @@ export function transactionAnswers(
     },
     transaction: (id) => {
       const waiting = driver.state().pool.transactions.waiting.get(hex(id));
-      const entry: Entry | undefined =
-        find(hex(id)) ?? (waiting && { signed: waiting, height: null });
+      const entry = find(hex(id)) ?? (waiting && entryOf(waiting));
       if (entry === undefined) return null;
-      const { signed, height, charge } = entry;
-      const paid = charge?.tokens ?? signed.transaction.price;
-      if (charge?.failure) return { signed, state: 'gone', height, reason: charge.failure, paid };
-      if (height !== null) return { signed, state: 'ordered', height, reason: null, paid };
-      const { account, nonce, latestMs } = signed.transaction;
-      const gone = (reason: string) => ({ signed, state: 'gone', height, reason }) as const;
+      const { terms, height, charge } = entry;
+      const paid = charge?.tokens ?? terms.price;
+      if (charge?.failure) return { terms, state: 'gone', height, reason: charge.failure, paid };
+      if (height !== null) return { terms, state: 'ordered', height, reason: null, paid };
+      const { account, nonce, latestMs } = terms;
+      const gone = (reason: string) => ({ terms, state: 'gone', height, reason }) as const;
       // Do not use the replica's chain, which is ahead of the recorded blocks.
       const final = chain();
       if (final !== null && latestMs <= final.header.timeMs)
         return gone(entry.refusal ?? 'TRANSACTION_NOT_INCLUDED_IN_TIME');
       if (final !== null && new StateCursor(final.map).usedNonce(account, nonce))
         return gone('TRANSACTION_REPLAYED');
-      if (final !== null)
+      const signed = waiting ?? whole(hex(id));
+      if (final !== null && signed !== undefined)
         entry.refusal = transactionFault(final, signed, driver.state().rules.ledger);
-      return { signed, state: 'pending', height, reason: null };
+      return { terms, state: 'pending', height, reason: null };
     },
   };
 }

@@ -9,7 +9,11 @@ import {
   createTransactionBook,
   transactionAnswers,
 } from '../../../../node/validator/runtime/transactions.ts';
-import { type Transaction, transactionId } from '../../../../protocol/account/transaction.ts';
+import {
+  type Transaction,
+  transactionHexId,
+  transactionId,
+} from '../../../../protocol/account/transaction.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { laboratory, lone } from '../../../simulation/lone.ts';
@@ -78,6 +82,34 @@ test('a transaction is pending until a processed block orders, supersedes or exp
   expect(fates()).toEqual([1, 'TRANSACTION_REPLAYED', 'TRANSACTION_NOT_INCLUDED_IN_TIME']);
   expect(node.submitTransaction(first).verdict).toBe('accept');
   expect(node.submitTransaction(rival)).toMatchObject({ code: 'TRANSACTION_REPLAYED' });
+});
+
+test('a node remembers the terms of many transactions, but only the latest submissions whole', () => {
+  const { book, make } = scene();
+  const first = make({ nonce: 1n });
+  const block = new Uint8Array(1_000);
+  block.set(first.transaction.account);
+  const numbered = (nonce: number) => ({
+    ...first,
+    transaction: { ...first.transaction, nonce: BigInt(nonce), account: block.subarray(0, 32) },
+  });
+  const submitted = Array.from({ length: 1_000 }, (_, at) => numbered(at));
+  for (const signed of submitted) book.add(signed);
+  const ordered = make({ nonce: 5_000n });
+  const { sealed, chain } = lab.block(genesis, 1, {
+    items: [{ kind: 'transaction', signed: ordered }],
+  });
+  book.follow([sealed], chain);
+
+  const ids = [submitted[0]!, submitted.at(-1)!, ordered].map(({ transaction }) =>
+    transactionHexId(transaction),
+  );
+  expect(ids.map((id) => book.whole(id) !== undefined)).toEqual([false, true, false]);
+  for (const id of ids) {
+    const { terms } = book.find(id)!;
+    expect(Object.keys(terms)).toEqual(['account', 'nonce', 'price', 'latestMs']);
+    expect(terms.account.buffer.byteLength).toBe(32);
+  }
 });
 
 const refusal = (code: string, status: number) =>
