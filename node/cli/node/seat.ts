@@ -136,12 +136,16 @@ async function offered({ values, context, genesis, owner }: SeatState): Promise<
   );
 }
 
+const voteKinds: readonly Action['kind'][] = ['admit', 'restrict', 'expel'];
+
 /** Submits an action. Returns the transaction's JSON fields, its cost, and the updated epoch. */
 export async function orderSeatAction(
   { client, context, owner, values }: SeatState,
   action: Action,
   otherwise?: string,
 ) {
+  if (voteKinds.includes(action.kind))
+    context.output.repeating(() => 'A vote is safe to repeat, because it counts only once.');
   const outcome = await orderActions(client, owner, [action], context, {
     priceLimit: priceLimitOf(values),
     otherwise,

@@ -77,7 +77,7 @@ test('three of four owners require admission, and expel the fourth', async () =>
   await prints('require-admission --key-file 1.key --json', /"passed": ?false/);
   await prints('status', /2 of 3 for `anwansi node require-admission`/);
   await prints('require-admission --key-file 2.key', /new validators need admission/);
-  await prints(`expel ${'ab'.repeat(32)} --key-file 0.key`, /SEAT_UNKNOWN/);
+  await prints(`expel ${'ab'.repeat(32)} --key-file 0.key`, /SEAT_UNKNOWN.*safe to repeat/s);
   // These rules have no vote on an admitted key, so each node has to refuse it.
   const newcomer = hex(nativeKeys(devSeatSeed(9)).publicKey);
   await prints(`admit ${newcomer} --key-file 3.key`, /1 of/);
