@@ -13,6 +13,7 @@ import { type RequestSigner, signerId } from '../../client/requests/request.ts';
 import { checkTerms } from '../../client/tables/write/request.ts';
 import { typedClient } from '../../client/typed/client.ts';
 import type { TableClient } from '../../client/typed/client-types.ts';
+import { outlineKey } from '../../client/typed/outline.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { TableDefinition } from '../../definition/types.ts';
 import { loadProgram } from '../load-program.ts';
@@ -99,7 +100,9 @@ export async function memoryTable<T extends TableDefinition>(
     const { sandbox, runtime } = await openProgram(...wanted);
     const transact: Executor['transact'] = async (...given) => {
       const outcome = await sandbox.executor.transact!(...given);
-      if (outcome.kind === 'transacted') fuel = outcome.notes[0]?.fuel ?? 0n;
+      // The client asks for the outline on its own, so that is not the user's last call.
+      const isOutline = given[0].task.lines[0]?.startsWith(`["${outlineKey}"`);
+      if (outcome.kind === 'transacted' && !isOutline) fuel = outcome.notes[0]?.fuel ?? 0n;
       return outcome;
     };
     return { sandbox: { ...sandbox, executor: { ...sandbox.executor, transact } }, runtime };

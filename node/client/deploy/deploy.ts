@@ -13,7 +13,7 @@ import type { DefinitionOutline } from '../../definition/program.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
-import { askWithRows } from '../typed/reads.ts';
+import { outlineIn } from '../typed/outline.ts';
 import { finishDeployment } from './finish.ts';
 import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
 import {
@@ -48,10 +48,6 @@ export type PreparedDeployment = DeploymentPlan & {
   /** Installs the program, and migrates. Returns the last version that it has seen. */
   readonly run: (target: DeploymentTarget) => Promise<number>;
 };
-
-function outlineIn(version: OpenedVersion, sandbox: TableSandbox): Promise<DefinitionOutline> {
-  return askWithRows(version, sandbox, { key: '$describe', message: null }, new Map());
-}
 
 function unfinished(cause: string): TableError {
   const message = `the program is installed, but the deployment has not finished: ${cause}`;

@@ -20,6 +20,7 @@ import { batchName, type TicketKeeper } from '../tables/write/tickets.ts';
 import { asWriteError } from '../tables/write/write-error.ts';
 import type { BulkCallOptions, SentBatch, TableAccess, TicketedOptions } from './access.ts';
 import { beforeWrite } from './calls.ts';
+import { outlineKey } from './outline.ts';
 import { askProgram } from './reads.ts';
 
 /** `line` is for refusals. Default: the row's position, from 1. */
@@ -92,7 +93,7 @@ export async function describeTable(
   access: TableAccess,
   options: BulkCallOptions = {},
 ): Promise<DefinitionOutline> {
-  const line = { key: '$describe', message: null };
+  const line = { key: outlineKey, message: null };
   return (await askFirst<DefinitionOutline>(access, line, options)).value;
 }
 

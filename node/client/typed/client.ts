@@ -6,8 +6,8 @@
  * The other files here therefore work by name, and also serve the command line.
  *
  * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` the batches that are split.
- * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it, and
- *   `events.ts` follows a stream.
+ * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it
+ *   and `outline.ts`, and `events.ts` follows a stream.
  * - `watch-methods.ts` makes those reads live, with `live.ts` and `read-set.ts`.
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */

@@ -21,6 +21,7 @@ import { parseRow } from '../../verifier/tables/batch.ts';
 import type { OpenedVersion, RecencyOptions, TableAccess } from './access.ts';
 import { takingAtMost } from './calls.ts';
 import { RefusalError } from './errors.ts';
+import { installedCollections } from './outline.ts';
 import { answerReads, openRecent, readRows } from './reads.ts';
 import { scanPages } from './scan.ts';
 
@@ -70,6 +71,17 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
       return stored;
     }
   };
+  /** A deployment moves the rows out of a renamed collection, so their absence is true but misleading. */
+  const checkDeclared = async (opened: OpenedVersion): Promise<void> => {
+    const canMoveRows = (await opened.runtime()) > 2;
+    const installed = canMoveRows ? await installedCollections(opened, data) : null;
+    if (installed === null || [name, ...moves.sources].some((one) => installed.includes(one)))
+      return;
+    refuse(
+      'unknown-operation',
+      `the table's program has no collection ${name}; use the definition that is installed`,
+    );
+  };
   const listedAt = async (opened: OpenedVersion): Promise<ListedCollection> => {
     const isSecond = (await opened.runtime()) === 2;
     const { table } = opened.scope;
@@ -88,6 +100,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
   };
   const proveGroup = async (index: string, group: IndexGroup): Promise<Uint8Array> => {
     const opened = await openRecent(access);
+    await checkDeclared(opened);
     // A list rejects an index that is unknown, incomplete or without groups.
     const listed = { ...(await listedAt(opened)), read: readOrKeep };
     await answerReads(opened, listRows(listed, index, { group, limit: 1 }));
@@ -101,6 +114,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     const found = await readRows(opened, keys);
     const storedAt = (one: string): unknown => found[keys.indexOf(one)] ?? null;
     const stored = moves.find(key, storedAt)?.stored ?? null;
+    if (stored === null) await checkDeclared(opened);
     const value = stored === null ? null : (await listedAt(opened)).read(key, stored);
     return { value, version: opened.version, timeMs: opened.timeMs };
   };
@@ -108,6 +122,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     const isIndex = typeof by === 'string';
     const { maxAgeMs, minVersion, signal, ...bounds } = isIndex ? options : (by ?? {});
     const opened = await openRecent(access, { maxAgeMs, minVersion, signal });
+    await checkDeclared(opened);
     const listed = await listedAt(opened);
     const work = isIndex ? listRows(listed, by, bounds) : listRows(listed, bounds);
     return { ...(await answerReads(opened, work)), version: opened.version, timeMs: opened.timeMs };
@@ -115,6 +130,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
   async function* all(recency?: RecencyOptions) {
     const opened = await openRecent(access, recency);
     const { version, timeMs } = opened;
+    await checkDeclared(opened);
     const listed = await listedAt(opened);
     await answerReads(opened, checkMoved(listed));
     for await (const lines of scanPages(opened))
