@@ -3,6 +3,7 @@
 // Method: real replicas in virtual time, with fixed delays. Their blocks and messages are counted.
 import { describe, expect, test } from 'vitest';
 import { readGossip } from '../../protocol/replica/validate-gossip.ts';
+import { someOf } from '../support/effort.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { linesBut } from './lone.ts';
 import { groupWindowMs, quietParameters, quietWorld } from './quiet.ts';
@@ -22,7 +23,7 @@ function publishedCertificates(world: World): string[] {
   return kinds;
 }
 
-describe.each([1, 2])('seed %i', (seed) => {
+describe.each(someOf([1, 2]))('seed %i', (seed) => {
   const start = (workMs = 5) => quietWorld({ seed, hopMs, workMs });
 
   test('a lone write takes three blocks, no timer and no certificate', () => {

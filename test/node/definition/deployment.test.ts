@@ -51,7 +51,7 @@ async function filled(count = 3, definition = first, otherOwners: Uint8Array[] =
 
 test('rows and indexes end as if the new definition had written them', async () => {
   let interruptions = 0;
-  for (let seed = 0; seed < Math.max(4, rounds(60)); seed++) {
+  for (let seed = 0; seed < rounds(60, 6); seed++) {
     const random = chance(seed, 'writers');
     const name = seed % 2 === 0 ? 'customers' : 'accounts';
     const next = name === 'customers' ? moved : reshaped(name, changesOver(name));

@@ -11,7 +11,7 @@ const firstSeed = Number(process.env.SEED ?? 0);
 
 test('each call keeps the values that it does not change, or fails and names the row', async () => {
   const seen = new Set<string>();
-  for (let seed = firstSeed; seed < firstSeed + Math.max(10, rounds(400)); seed++) {
+  for (let seed = firstSeed; seed < firstSeed + rounds(400, 12); seed++) {
     const programOf = (version: number) => sourceProgram(generatedDefinition(seed, version));
     for (const step of (await runSchemaChanges(seed, programOf, 120)).steps) seen.add(step);
   }
