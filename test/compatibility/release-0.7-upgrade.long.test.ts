@@ -254,7 +254,7 @@ withRelease('a network of 0.7 moves to rules 7 and runtime 3 under load', async 
   ]);
   await network.cli(early[0]!, 'node rules --ready 7');
   const hasSwitched = async () =>
-    (await network.client('a').blocks({ limit: 1 })).data[0]?.header.version === 7;
+    (await network.client('a').blocks({ limit: 1 })).data[0]!.header.version === 7;
   await timed('the rules change', () => until('the rules change', hasSwitched, 600_000));
   switched.resolve();
 

@@ -73,6 +73,13 @@ export function nodeApi(
     const { header, map } = event.chain;
     meter.note(header.timeMs, () => new StateCursor(map).open().length > 0);
   });
+  /** A client can learn of a final block from the replica before it is on disk. */
+  const onceStored = async <T>(read: () => Promise<T | null>): Promise<T | null> => {
+    const found = await read();
+    if (found !== null) return found;
+    await storedChain(parts, driver);
+    return read();
+  };
   return {
     get rules() {
       return driver.state().rules.ledger;
@@ -118,10 +125,10 @@ export function nodeApi(
     fetchInputs: (signed) => parts.batches.bring(signed, null),
     label: jobLabels(store, blobs),
     block: async (height) => {
-      const block = await readBlock(store, height);
+      const block = await onceStored(() => readBlock(store, height));
       return block === null ? null : { block, certificate: await readCertificate(store, height) };
     },
-    heightOf: (hash) => readHeight(store, hash),
+    heightOf: (hash) => onceStored(() => readHeight(store, hash)),
     indexedTransaction: (id) => readTransaction(store, id),
     completeId: (...request) => completeId(store, ...request),
     fetch: (cid, bytesMax, signal, stalledMsMax) =>
