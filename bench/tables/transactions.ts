@@ -89,7 +89,7 @@ const parts: Readonly<Record<string, (runs: number) => Promise<Row[]>>> = {
 
 /**
  * The goals are ratios of 2 for TPC-C, 2.5 and 5 for signed transfers, 1.3 for the template and 1.25 for `ledger2`.
- * All are missed. The query meets its goal of at most ten requests.
+ * Only TPC-C meets its goal, and only on some computers. The query meets its goal of at most ten requests.
  */
 export const transactions: Benchmark = {
   name: 'transactions',

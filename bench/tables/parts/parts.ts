@@ -131,7 +131,7 @@ const oneSeat: Section = async (effort, findings) => {
   return { rows: [findings.loneSeat] };
 };
 
-/** The goal is a ratio of at least 0.9, which the loop narrowly misses. */
+/** The goal is a ratio of at least 0.9, which the loop misses. */
 const fourValidators: Section = (effort) =>
   withCleanup(async (cleanup) => {
     const network = await openProbedNetwork({ seats: 4, cores: [] }, cleanup);
