@@ -1,5 +1,6 @@
 // Goal: an index that can be read equals the one that its rows give, under any writes and any change of program.
 // Method: random operations against a model without indexes, and scenarios that build an index in slices.
+
 import { collection, defineData, defineTable } from 'anwansi/table';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -9,6 +10,7 @@ import { TableError } from '../../../node/verifier/tables/error.ts';
 import items, { data, operations } from '../../support/definition/items.ts';
 import { act, checkIndexes, itemAction } from '../../support/definition/model.ts';
 import { itemsScene } from '../../support/definition/scene.ts';
+import { rounds } from '../../support/effort.ts';
 
 const unindexed = defineTable(
   defineData({
@@ -38,7 +40,7 @@ test('every index equals one that is computed from the rows', async () => {
       await expect(checkIndexes(table, model, limit)).rejects.toThrow();
     },
   );
-  await fc.assert(property, { numRuns: 15 });
+  await fc.assert(property, { numRuns: rounds(30, 8) });
 });
 
 test('a list is right if its rows crowd into one shard', async () => {
