@@ -6,7 +6,7 @@ import type { TableSession } from '../../../node/client/tables/session.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { runSequence } from '../../../protocol/table/transact/sequence.ts';
-import { TableWorld } from '../tables/world.ts';
+import { TableWorld } from './world.ts';
 
 const payment = [['a', { cents: 1, to: 'b' }]];
 
