@@ -7,12 +7,14 @@ import { startTestNetwork } from '../../../support/nodes/test-network.ts';
 
 function slowWrites(): void {
   const { batch } = ClassicLevel.prototype;
-  vi.spyOn(ClassicLevel.prototype, 'batch').mockImplementation(function (...given) {
-    const made = batch.apply(this, given);
+  function slowBatch(this: ClassicLevel, ...given: []) {
+    const made = Reflect.apply(batch, this, given);
     if (given.length > 0) return made;
     const write = made.write.bind(made);
-    return Object.assign(made, { write: (options) => setTimeout(30).then(() => write(options)) });
-  });
+    made.write = (options: object = {}) => setTimeout(30).then(() => write(options));
+    return made;
+  }
+  vi.spyOn(ClassicLevel.prototype, 'batch').mockImplementation(slowBatch);
 }
 
 test('the latest block is found by its height and by its hash', async ({ signal }) => {
