@@ -24,7 +24,7 @@ spec:
       containers:
         - name: worker
           # Built from the Containerfile, with the version of the node.
-          image: registry.example.org/anwansi:0.8.0
+          image: registry.example.org/anwansi:0.9.0
           # The files of a secret belong to root, and a worker refuses one that its group can read.
           command:
             - sh
