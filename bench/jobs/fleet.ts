@@ -9,7 +9,7 @@ import { createExecutor } from '../../node/sandbox/executor/pool.ts';
 import { type Fleet, type FleetOptions, openFleet } from '../../node/validator/fleet/fleet.ts';
 import { readWorkerSettings } from '../../node/validator/operator/fleet-worker.ts';
 import { installHashes } from '../../node/validator/runtime/hashes.ts';
-import { type LaneParts, runLane } from '../../node/validator/runtime/lanes/execute.ts';
+import { type LaneDeps, runLane } from '../../node/validator/runtime/lanes/execute.ts';
 import type { JobPlaces } from '../../node/validator/runtime/lanes/item-locations.ts';
 import { type Blobs, openBlobStore } from '../../node/validator/storage/blobs/blobs.ts';
 import { utf8 } from '../../protocol/bytes.ts';
@@ -102,7 +102,7 @@ async function runAsLane(
   { blobs }: Rig,
   executor: Executor,
   job: Pick<Job, 'program' | 'input' | 'subtasks' | 'parameters'>,
-  places?: LaneParts['places'],
+  places?: LaneDeps['places'],
 ): Promise<void> {
   const anchor = { height: 0, hash: zeros, timeMs: 0 };
   const signed = signPrimes({ network: zeros, program: job.program, items: 1, to: 0, anchor });

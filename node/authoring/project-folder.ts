@@ -9,13 +9,13 @@ export const projectFile = 'program.json';
 const depthMax = 32;
 
 /** A project, and what the given path is in it. */
-export type ProjectPart = {
+export type ProjectPath = {
   readonly project: string;
   readonly what: 'folder' | 'source file' | 'file';
 };
 
 /** The closest project above an existing path; null if there is none. */
-export async function projectAbove(path: string): Promise<ProjectPart | null> {
+export async function projectAbove(path: string): Promise<ProjectPath | null> {
   const part = await stat(path).catch(() => null);
   if (part === null) return null;
   const isSource = /\.(c|h|rs|py|[jt]s)$/.test(path);

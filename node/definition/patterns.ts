@@ -7,7 +7,7 @@
  * accept the value, and return an equal one.
  */
 
-import { keepsType, partsOf, type SchemaParts } from './schema-types.ts';
+import { keepsType, partsOf, type SchemaNode } from './schema-types.ts';
 import { probe } from './schemas.ts';
 import type { StandardSchema } from './types.ts';
 
@@ -107,9 +107,9 @@ function numberBounds({
   }
 }
 
-function checksOf(parts: SchemaParts): SchemaCheck[] {
+function checksOf(parts: SchemaNode): SchemaCheck[] {
   const { pipe, checks = [] } = parts;
-  const isInert = ({ kind, type }: SchemaParts): boolean =>
+  const isInert = ({ kind, type }: SchemaNode): boolean =>
     kind === 'metadata' || /^(brand|flavor|readonly)$/.test(type!);
   if (Array.isArray(pipe))
     return [...checksOf(pipe[0]), ...pipe.slice(1).filter((one) => !isInert(one))];
@@ -187,7 +187,7 @@ function boundedPattern(
 
 function wrapperPattern(
   schema: StandardSchema,
-  parts: SchemaParts,
+  parts: SchemaNode,
   inner: ValuePattern | null,
 ): ValuePattern | null {
   if (inner === null) return null;
@@ -200,7 +200,7 @@ function wrapperPattern(
 }
 
 function objectPattern(
-  parts: SchemaParts,
+  parts: SchemaNode,
   patternOf: (schema: StandardSchema) => ValuePattern | null,
 ): ValuePattern | null {
   if (parts.catchall && !/^(never|unknown)$/.test(partsOf(parts.catchall).type!)) return null;

@@ -14,10 +14,10 @@ export const schemaCountMax = 1_000;
 const depthMax = 24;
 
 /** A schema of Valibot, or the definition of one of Zod. Each library uses some of these names. */
-export type SchemaParts = {
+export type SchemaNode = {
   readonly type?: string;
   readonly kind?: string;
-  readonly pipe?: readonly SchemaParts[];
+  readonly pipe?: readonly SchemaNode[];
   readonly options?: readonly unknown[];
   readonly literal?: unknown;
   readonly default?: unknown;
@@ -29,9 +29,9 @@ export type SchemaParts = {
   Readonly<Partial<Record<'entries' | 'shape', Readonly<Record<string, StandardSchema>>>>> &
   Readonly<Partial<Record<'rest' | 'catchall' | 'in' | 'out' | 'left' | 'right', StandardSchema>>>;
 
-export function partsOf(schema: StandardSchema): SchemaParts {
+export function partsOf(schema: StandardSchema): SchemaNode {
   const { vendor } = Object(schema['~standard']);
-  if (vendor === 'valibot') return schema as SchemaParts;
+  if (vendor === 'valibot') return schema as SchemaNode;
   return (vendor === 'zod' && Object(schema)._zod?.def) || {};
 }
 
@@ -48,12 +48,12 @@ const primitives = ['string', 'number', 'boolean'];
 /** The transformations of Valibot that keep a value's type. */
 const typeKeeping = /^(brand|flavor|readonly|normalize|trim(_start|_end)?|to_(lower|upper)_case)$/;
 
-export function keepsType({ type: own, pipe, checks = [] }: SchemaParts): boolean {
+export function keepsType({ type: own, pipe, checks = [] }: SchemaNode): boolean {
   // A check of Zod keeps the type, but this one could reorder an array, which a write would not notice.
   const overwrites = checks.some(({ _zod }) => _zod.def.check === 'overwrite');
   if (overwrites && !primitives.includes(own!)) return false;
   if (pipe === undefined || !Array.isArray(pipe)) return true;
-  const isHarmless = ({ kind, type }: SchemaParts): boolean =>
+  const isHarmless = ({ kind, type }: SchemaNode): boolean =>
     kind === 'validation' || kind === 'metadata' || typeKeeping.test(type!);
   return keepsType(pipe[0]!) && pipe.slice(1).every(isHarmless);
 }

@@ -40,7 +40,7 @@ export function sorted(value: unknown): unknown {
 export const sortedText = (value: unknown): string => JSON.stringify(sorted(value));
 
 /** A part of a schema's input that its output has changed, or lacks altogether. */
-type ChangedPart = {
+type ChangedField = {
   readonly path: FieldPath;
   readonly input: unknown;
   readonly isDropped: boolean;
@@ -50,7 +50,7 @@ type ChangedPart = {
 function merged(
   input: unknown,
   output: unknown,
-  keeps: (part: ChangedPart) => boolean,
+  keeps: (part: ChangedField) => boolean,
   path: FieldPath = [],
   isDropped = false,
 ): unknown {
@@ -142,7 +142,7 @@ export function storedValues(
   const withUnknown = (
     input: unknown,
     output: unknown,
-    isUnknown: (part: ChangedPart) => boolean,
+    isUnknown: (part: ChangedField) => boolean,
     refuseAt: (path: FieldPath) => never,
   ): unknown => {
     const kept: FieldPath[] = [];
@@ -198,7 +198,7 @@ export function storedValues(
     const refuseAt = (path: FieldPath): never => refuse(changeText(key, path));
     let known: SchemaResult | undefined;
     /** Compares the part with the stored row, and with what the schema makes of that. */
-    const isUnknown = ({ path, input, isDropped }: ChangedPart): boolean => {
+    const isUnknown = ({ path, input, isDropped }: ChangedField): boolean => {
       const before = textsAt(stored, path);
       if (before.length === 0) return false;
       known ??= run(sorted(stored));

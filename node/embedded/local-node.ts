@@ -4,7 +4,7 @@ import { StateCursor } from '../../protocol/ledger/state.ts';
 import { type Client, createClient } from '../client/http/http.ts';
 import { ClientError } from '../program/error.ts';
 import { type App, createApi } from '../validator/api/app.ts';
-import type { ApiParts } from '../validator/api/dependencies.ts';
+import type { ApiDeps } from '../validator/api/dependencies.ts';
 import type { Embedded } from '../validator/runtime/dev-network.ts';
 
 export type LocalNode = {
@@ -13,7 +13,7 @@ export type LocalNode = {
   readonly failed: AbortSignal;
 };
 
-type LocalNetwork = Pick<Embedded, 'nodes'> & Pick<ApiParts, 'executor' | 'scratch'>;
+type LocalNetwork = Pick<Embedded, 'nodes'> & Pick<ApiDeps, 'executor' | 'scratch'>;
 
 /** The API of the first node of an embedded network. It needs no token. */
 export function localApi(

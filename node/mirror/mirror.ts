@@ -132,7 +132,7 @@ export async function runMirror(
   }
 }
 
-type MirrorParts = {
+type MirrorDeps = {
   readonly session: TableSession;
   readonly table: Uint8Array;
   readonly source: FeedSource;
@@ -142,7 +142,7 @@ type MirrorParts = {
 };
 
 async function follow(
-  { session, table, source, database, tries, memory }: MirrorParts,
+  { session, table, source, database, tries, memory }: MirrorDeps,
   options: MirrorOptions,
 ): Promise<MirrorProgress> {
   const { once, skipGaps } = options;

@@ -22,7 +22,7 @@ const notionalTokens = 2n ** 48n;
 /** A proved entry, with the epoch of the block that proves it. */
 export type EpochEntry = ProvedEntry & { readonly epoch: number };
 
-export type StepParts = { readonly executor: StepExecutor; readonly signal: AbortSignal };
+export type StepDeps = { readonly executor: StepExecutor; readonly signal: AbortSignal };
 
 export type StepAnswer = {
   /** Capabilities in the answer are shown as `ADDRESS as CONTEXT`. */
@@ -80,7 +80,7 @@ export async function runStep(
   held: readonly EpochEntry[],
   program: Uint8Array,
   message: Message,
-  { executor, signal }: StepParts,
+  { executor, signal }: StepDeps,
 ): Promise<StepRun | { readonly missing: readonly Uint8Array[] }> {
   checkOneState(held, program, message);
   const { height, timeMs } = held.at(-1)!;

@@ -20,7 +20,7 @@ import {
   machineIn,
   runStep,
   type StepAnswer,
-  type StepParts,
+  type StepDeps,
   UndecidedStep,
 } from './answer-step.ts';
 import {
@@ -117,15 +117,15 @@ type CheckedStep = { readonly answer: StepAnswer; readonly usedKeys: ReadonlySet
 async function checkStep(
   file: AnswerProof,
   entries: readonly EpochEntry[],
-  parts: StepParts,
+  deps: StepDeps,
 ): Promise<CheckOutcome<CheckedStep>> {
   try {
-    const ran = await runStep(entries, file.program, file.message, parts);
+    const ran = await runStep(entries, file.program, file.message, deps);
     if ('missing' in ran)
       return fails('ANSWER_PROOF_WRONG', 'the machine reads state that the proof does not include');
     const usedKeys = new Set([hex(entries[0]!.key), ...ran.readKeys]);
     if (entries.some(({ key }) => !usedKeys.has(hex(key))))
-      for (const key of await speculativeKeys(file, entries, parts)) usedKeys.add(key);
+      for (const key of await speculativeKeys(file, entries, deps)) usedKeys.add(key);
     return holds('running the machine on the proved state produced the answer', {
       answer: ran.answer,
       usedKeys,
@@ -143,7 +143,7 @@ async function checkStep(
 async function speculativeKeys(
   { program, message }: AnswerProof,
   entries: readonly EpochEntry[],
-  parts: StepParts,
+  deps: StepDeps,
 ): Promise<ReadonlySet<string>> {
   const fetched = new Set([hex(entries[0]!.key)]);
   for (let known = 0; known < fetched.size && fetched.size <= entries.length; ) {
@@ -152,7 +152,7 @@ async function speculativeKeys(
       entries.filter(({ key }) => fetched.has(hex(key))),
       program,
       message,
-      parts,
+      deps,
     );
     const missing = new Set('missing' in ran ? ran.missing.map(hex) : []);
     for (const { key } of entries) if (missing.has(hex(key))) fetched.add(hex(key));

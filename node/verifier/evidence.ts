@@ -20,7 +20,7 @@ export function reportFinding(check: string, outcome: CheckOutcome<unknown>): Re
 }
 
 /** A `writer` is the submitter of a table's batch. */
-export type PartAccount = {
+export type AccountInRole = {
   readonly role: 'submitter' | 'owner' | 'writer';
   readonly key: Uint8Array;
 };
@@ -36,7 +36,7 @@ export type SignedPart = {
   readonly signers: Signers;
   readonly history: SignedHistory & Pick<Receipt, 'genesis' | 'votes'>;
   /** Whose job or table it is proved to be. Absent for a table that a job only read. */
-  readonly accounts?: readonly PartAccount[];
+  readonly accounts?: readonly AccountInRole[];
   /** For a valid job: the hash of the seats that it was drawn from, and those that agreed in each lane. */
   readonly computed?: {
     readonly seatSet: Uint8Array;

@@ -4,10 +4,10 @@ import { Route, Router, Switch } from 'wouter-preact';
 import { useHashLocation } from 'wouter-preact/use-hash-location';
 import { routes } from '../../node/api-schema/routes/routes.ts';
 import { visible } from '../elements.ts';
+import { Page, trustName } from './components.tsx';
 import { links, textOf } from './links.ts';
 import { useLoad } from './load.tsx';
 import { access, ask, node, storageKeys, useNetwork } from './network.ts';
-import { Page, trustName } from './parts.tsx';
 import { AccountPage } from './views/account.tsx';
 import { BlockPage, BlocksPage, TransactionPage } from './views/blocks.tsx';
 import { CallPage } from './views/calls.tsx';
@@ -36,7 +36,7 @@ const sections = {
 /** A phone has room for this many sections on one line, and shows the others in a menu. */
 const phoneSectionCount = 4;
 
-type Parts = Readonly<Record<number, string | undefined>>;
+type RouteParams = Readonly<Record<number, string | undefined>>;
 const numberOf = (text: string | undefined): number | undefined =>
   text === undefined ? undefined : Number(text);
 const id = '([\\da-f]{64})';
@@ -45,34 +45,34 @@ const text = '([^/]+)';
 
 const pages = Object.entries({
   '/': () => <OverviewPage />,
-  [`/search/${text}`]: (at: Parts) => <SearchPage text={textOf(at[0]!)} />,
-  [`/blocks(?:/from/${number})?`]: (at: Parts) => <BlocksPage from={at[0]} />,
-  [`/blocks/${number}(?:/from/${number})?`]: (at: Parts) => (
+  [`/search/${text}`]: (at: RouteParams) => <SearchPage text={textOf(at[0]!)} />,
+  [`/blocks(?:/from/${number})?`]: (at: RouteParams) => <BlocksPage from={at[0]} />,
+  [`/blocks/${number}(?:/from/${number})?`]: (at: RouteParams) => (
     <BlockPage height={Number(at[0])} from={at[1]} />
   ),
-  [`/transactions/${id}`]: (at: Parts) => <TransactionPage id={at[0]!} />,
-  [`/accounts/${id}`]: (at: Parts) => <AccountPage id={at[0]!} />,
+  [`/transactions/${id}`]: (at: RouteParams) => <TransactionPage id={at[0]!} />,
+  [`/accounts/${id}`]: (at: RouteParams) => <AccountPage id={at[0]!} />,
   '/validators': () => <ValidatorsPage />,
-  [`/jobs(?:/from/${text})?`]: (at: Parts) => <JobsPage from={at[0] && textOf(at[0])} />,
-  [`/jobs/${id}`]: (at: Parts) => <JobPage id={at[0]!} />,
+  [`/jobs(?:/from/${text})?`]: (at: RouteParams) => <JobsPage from={at[0] && textOf(at[0])} />,
+  [`/jobs/${id}`]: (at: RouteParams) => <JobPage id={at[0]!} />,
   '/run': () => <RunPage />,
-  [`/machines(?:/from/${id})?`]: (at: Parts) => <MachinesPage from={at[0]} />,
-  [`/machines/${id}`]: (at: Parts) => <MachinePage address={at[0]!} />,
-  [`/tables(?:/from/${id})?`]: (at: Parts) => <TablesPage from={at[0]} />,
-  [`/tables/${id}(?:/from/${number})?`]: (at: Parts) => (
+  [`/machines(?:/from/${id})?`]: (at: RouteParams) => <MachinesPage from={at[0]} />,
+  [`/machines/${id}`]: (at: RouteParams) => <MachinePage address={at[0]!} />,
+  [`/tables(?:/from/${id})?`]: (at: RouteParams) => <TablesPage from={at[0]} />,
+  [`/tables/${id}(?:/from/${number})?`]: (at: RouteParams) => (
     <TablePage address={at[0]!} from={numberOf(at[1])} />
   ),
-  [`/tables/${id}/versions(?:/from/${number})?`]: (at: Parts) => (
+  [`/tables/${id}/versions(?:/from/${number})?`]: (at: RouteParams) => (
     <VersionsPage address={at[0]!} from={at[1]} />
   ),
-  [`/tables/${id}/versions/${number}`]: (at: Parts) => (
+  [`/tables/${id}/versions/${number}`]: (at: RouteParams) => (
     <VersionPage address={at[0]!} version={Number(at[1])} />
   ),
-  [`/tables/${id}(?:/versions/${number})?/rows/${text}`]: (at: Parts) => (
+  [`/tables/${id}(?:/versions/${number})?/rows/${text}`]: (at: RouteParams) => (
     <RowPage address={at[0]!} at={numberOf(at[1])} rowKey={textOf(at[2]!)} />
   ),
   [`/tables/${id}/collections/${text}(?:/index/${text})?(?:/group=([^/]*))?(?:/after/${text})?`]: (
-    at: Parts,
+    at: RouteParams,
   ) => {
     const [collection, index, group, after] = [1, 2, 3, 4].map(
       (part) => at[part] && textOf(at[part]),
@@ -85,12 +85,12 @@ const pages = Object.entries({
     };
     return <CollectionPage address={at[0]!} selection={selection} />;
   },
-  [`/tables/${id}/calls/${number}/${number}/${number}`]: (at: Parts) => (
+  [`/tables/${id}/calls/${number}/${number}/${number}`]: (at: RouteParams) => (
     <CallPage
       name={{ table: at[0]!, number: Number(at[1]), order: Number(at[2]), line: Number(at[3]) }}
     />
   ),
-  [`/tables/${id}/ranges/${text}(?:/after/${text})?`]: (at: Parts) => (
+  [`/tables/${id}/ranges/${text}(?:/after/${text})?`]: (at: RouteParams) => (
     <RangePage address={at[0]!} prefix={textOf(at[1]!)} after={at[2] && textOf(at[2])} />
   ),
 }).map(([path, view]) => ({ path: new RegExp(`^${path}$`), view }));

@@ -2,7 +2,7 @@
  * The explorer: shows a network as one of its nodes sees it, verifies rows and results, and runs jobs.
  *
  * - `app.tsx` has the frame, and maps each URL to its page. `links.ts` builds those URLs.
- * - `network.ts` polls the node, and `load.tsx` fetches what a page needs. `parts.tsx` has shared components.
+ * - `network.ts` polls the node, and `load.tsx` fetches what a page needs. `components.tsx` has shared components.
  * - `definitions.ts` recognizes the tables that run a definition, whose pages show collections and calls.
  * - `views/` has the pages. They display the node's responses, which are not verified.
  * - `workers/` does all verification and all slow work, with the client library: `tables.ts` for rows and

@@ -20,7 +20,7 @@ export type AbiType = {
 };
 
 /** One word, or the content of a string, byte string or array, which follows all the words. */
-export type AbiPart = Uint8Array | { readonly length: number; readonly tail: Uint8Array };
+export type AbiPiece = Uint8Array | { readonly length: number; readonly tail: Uint8Array };
 
 const wordBytes = 32;
 
@@ -33,12 +33,12 @@ export function abiWord(value: bigint | number | Uint8Array): Uint8Array {
   return word;
 }
 
-export function abiBytes(bytes: Uint8Array): AbiPart {
+export function abiBytes(bytes: Uint8Array): AbiPiece {
   const padding = new Uint8Array((wordBytes - (bytes.length % wordBytes)) % wordBytes);
   return { length: bytes.length, tail: concatBytes(bytes, padding) };
 }
 
-export function abiEncode(parts: readonly AbiPart[]): Uint8Array {
+export function abiEncode(parts: readonly AbiPiece[]): Uint8Array {
   const heads: Uint8Array[] = [];
   const tails: Uint8Array[] = [];
   let offset = parts.length * wordBytes;

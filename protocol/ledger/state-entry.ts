@@ -112,13 +112,13 @@ function recentBlock(cursor: StateCursor, place: bigint, height: number): Recent
 // Parse keys of the state, and format them as text.
 
 /** A part of a key: bytes, written in hexadecimal, or 8 bytes, written as a decimal number. */
-type Part = { readonly bytes: number; readonly decimal: boolean };
+type KeyField = { readonly bytes: number; readonly decimal: boolean };
 
-const digest: Part = { bytes: digestBytes, decimal: false };
-const publicKey: Part = { bytes: publicKeyBytes, decimal: false };
-const number: Part = { bytes: 8, decimal: true };
+const digest: KeyField = { bytes: digestBytes, decimal: false };
+const publicKey: KeyField = { bytes: publicKeyBytes, decimal: false };
+const number: KeyField = { bytes: 8, decimal: true };
 /** The rest of a key: a string, percent-encoded as in a URL. */
-const name: Part = { bytes: 0, decimal: false };
+const name: KeyField = { bytes: 0, decimal: false };
 
 /** Parts of the keys of each kind, as `stateKeys` makes them. */
 const kinds = {
@@ -193,7 +193,7 @@ const kinds = {
   outcomes: [digest, publicKey],
   outcome: [digest, publicKey, number],
   'outcome-sweep': [],
-} as const satisfies Readonly<Record<string, readonly Part[]>>;
+} as const satisfies Readonly<Record<string, readonly KeyField[]>>;
 
 /** The kind of entry that a state key refers to. */
 export type StateKeyKind = keyof typeof kinds;
@@ -210,7 +210,7 @@ export type StateKey = {
 export function readStateKey(key: Uint8Array): StateKey | null {
   for (const kind of stateKeyKinds) {
     const front = frontOf(kind);
-    const parts: readonly Part[] = kinds[kind];
+    const parts: readonly KeyField[] = kinds[kind];
     const length = parts.reduce((sum, { bytes }) => sum + bytes, front.length);
     const fits = parts.includes(name) ? key.length > length : key.length === length;
     if (!fits || !sameBytes(key.subarray(0, front.length), front)) continue;
@@ -229,7 +229,7 @@ export function formatStateKey(key: Uint8Array): string {
   const known = readStateKey(key);
   if (known === null) return hex(key);
   const { kind, parts } = known;
-  const shapes: readonly Part[] = kinds[kind];
+  const shapes: readonly KeyField[] = kinds[kind];
   const words = parts.map((part, at) =>
     shapes[at] === name ? escaped(part) : shapes[at]!.decimal ? `${toNumber(part)}` : hex(part),
   );

@@ -166,7 +166,7 @@ export const bugs: readonly PlantedBug[] = [
   },
   {
     name: 'every failed job splits its group',
-    file: 'protocol/ledger/tables/group-split.ts',
+    file: 'protocol/ledger/tables/group-halves.ts',
     original: "'TABLE_JOB_FAILED') return",
     replacement: "'TABLE_JOB_FAILED') return true ||",
   },

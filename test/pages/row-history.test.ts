@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RowChangesView } from '../../node/api-schema/routes/tables.ts';
 import type { TableEndpoints } from '../../node/client/tables/endpoints.ts';
-import type { ApiParts } from '../../node/validator/api/dependencies.ts';
+import type { ApiDeps } from '../../node/validator/api/dependencies.ts';
 import { searchRowChanges } from '../../node/validator/api/row-changes.ts';
 import { tableReader } from '../../node/validator/api/table-pages.ts';
 import type { NodeTables } from '../../node/validator/tables/node-tables.ts';
@@ -62,7 +62,7 @@ function scene(steps: readonly Step[], terms: { separator?: string } = {}) {
       read: async (_, { cid }) => (isLost(cid) ? null : host.get(cid)),
       openTrie: async ({ root, queries }) => (isLost(root) ? null : host.view(root, queries)),
     };
-    const reader = tableReader({ tables } as ApiParts['node']);
+    const reader = tableReader({ tables } as ApiDeps['node']);
     const { store } = world;
     const head = world.head(table);
     const ask: Partial<TableEndpoints> = {
@@ -180,7 +180,7 @@ test('in a table with 10,000 versions, the search goes back in steps to the olde
   });
   const store = { transition } as typeof world.store;
   const read = async (_: Uint8Array, { cid }: { readonly cid: Uint8Array }) => world.host.get(cid);
-  const reader = tableReader({ tables: { read, readPage: read } } as unknown as ApiParts['node']);
+  const reader = tableReader({ tables: { read, readPage: read } } as unknown as ApiDeps['node']);
   const search = (before: number) =>
     searchRowChanges(reader, { store, table, head, key, before }, signal, {
       transitions: 1_024,

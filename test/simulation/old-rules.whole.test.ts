@@ -10,7 +10,7 @@ import {
   jobBytesPerSecondMax,
   judgeByChain,
 } from '../../node/validator/runtime/gossip-admission.ts';
-import { type LaneParts, runLane } from '../../node/validator/runtime/lanes/execute.ts';
+import { type LaneDeps, runLane } from '../../node/validator/runtime/lanes/execute.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { hash, sha256, uint64 } from '../../protocol/crypto/hash.ts';
 import { evaluatePlan } from '../../protocol/execution/evaluate.ts';
@@ -144,7 +144,7 @@ describe('a program with one item in each subtask', () => {
       path: () => 'a',
       put: async (bytes: Uint8Array) => blobCid(bytes),
     };
-    const parts: LaneParts = {
+    const deps: LaneDeps = {
       ...{ blobs: blobs as never, executor: executorOf(seed, combine), fetch: async () => {} },
       ...{ progress: nothing, keep: nothing, lie: false, refused: foldsAgain ? nothing : null },
     };
@@ -168,7 +168,7 @@ describe('a program with one item in each subtask', () => {
           fetchTimeoutMs: 1,
         };
         if (!outcomes.has(seat))
-          outcomes.set(seat, await runLane(duty, parts, new AbortController().signal));
+          outcomes.set(seat, await runLane(duty, deps, new AbortController().signal));
       }
       for (const word of ['commit', 'name', 'publish'] as const)
         for (const [seat, one] of outcomes)

@@ -44,15 +44,15 @@ export class Routing {
   /** Directed messages, their copies on connections, their arrivals, and the hops of those arrivals. */
   readonly counts = { messages: 0, copies: 0, arrivals: 0, hops: 0, unrouted: 0 };
   #tables: ({ table: RouteTable; seatSet: Uint8Array; seat: number | null } | null)[] = [];
-  readonly #parts: RoutingParts;
+  readonly #deps: RoutingDeps;
 
-  constructor(parts: RoutingParts) {
-    this.#parts = parts;
+  constructor(deps: RoutingDeps) {
+    this.#deps = deps;
   }
 
   /** One round in which every machine learns the distances of its peers. */
   review(): void {
-    const { nodes, links } = this.#parts;
+    const { nodes, links } = this.#deps;
     this.#tables = nodes.map((node) => {
       if (!this.#isRouter(node)) return null;
       const { ledger, seat } = node.state!.rules;
@@ -92,7 +92,7 @@ export class Routing {
   }
 
   #pass(author: SimNode, node: SimNode, message: Directed, hops: number): boolean {
-    const { nodes, carry, hear } = this.#parts;
+    const { nodes, carry, hear } = this.#deps;
     const known = this.#tables[node.seat];
     if (!known || !sameBytes(known.seatSet, node.state!.rules.ledger.seatSet)) return false;
     return forward(known.table, message, (peer, to) => {
@@ -115,7 +115,7 @@ export class Routing {
   }
 }
 
-type RoutingParts = {
+type RoutingDeps = {
   readonly nodes: readonly SimNode[];
   readonly links: readonly (readonly number[])[];
   readonly carry: (from: SimNode, to: SimNode, act: () => void) => void;

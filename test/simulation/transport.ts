@@ -32,7 +32,7 @@ export type Partition = {
   readonly untilMs: number;
 };
 
-export type TransportParts = {
+export type TransportDeps = {
   readonly weather: Weather;
   readonly partition: Partition | null;
   readonly chance: Chance;
@@ -43,8 +43,8 @@ export type TransportParts = {
   readonly at: (delay: number, act: () => void) => void;
 };
 
-export function transport(parts: TransportParts): Transport {
-  const { weather, partition, chance, nodes, machine, elapsed, at } = parts;
+export function transport(deps: TransportDeps): Transport {
+  const { weather, partition, chance, nodes, machine, elapsed, at } = deps;
   let asked = 0;
 
   const cutOff = (from: SimNode, to: SimNode): boolean => {

@@ -1,7 +1,7 @@
 /** Takes a job through a simulated network, with the real node inside or outside its lanes. */
 
 import { nativeKeys } from '../../../node/base/crypto.ts';
-import { type LaneParts, runLane } from '../../../node/validator/runtime/lanes/execute.ts';
+import { type LaneDeps, runLane } from '../../../node/validator/runtime/lanes/execute.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';
 import { jobCodec, jobId, type SignedJob, signedJobCodec } from '../../../protocol/job/job.ts';
@@ -39,7 +39,7 @@ export const defaultPlan = (seats: number, subtasks = jobSubtasks) =>
   planOf({ ...terms, subtasks }, seats, 0);
 
 /** What the simulated seats need to compute the same claim as the real node. */
-export type ClaimSource = Pick<LaneParts, 'blobs' | 'executor'> & { readonly program: Uint8Array };
+export type ClaimSource = Pick<LaneDeps, 'blobs' | 'executor'> & { readonly program: Uint8Array };
 
 /** Returns the node's processor time from the job's announcement until it is settled, and the blocks. */
 export async function playJob(

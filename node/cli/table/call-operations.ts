@@ -3,7 +3,7 @@
 import { counted, plainText, shellWord, withoutControls } from '../../base/text.ts';
 import { proveOutcome } from '../../client/tables/read/outcome-proof.ts';
 import type { TableSession } from '../../client/tables/session.ts';
-import { writerParts } from '../../client/tables/tables.ts';
+import { writerDeps } from '../../client/tables/tables.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
 import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.ts';
 import { openWriter } from '../../client/tables/writer/writer.ts';
@@ -115,7 +115,7 @@ function callSender(
   { context, session, address, fuel }: OperationCall,
   tickets?: TicketKeeper,
 ): Pick<TableAccess, 'send'> & { readonly sent: { batch?: AppliedBatch } } {
-  const parts = writerParts(session, address, { entry: 'transact', fuel });
+  const parts = writerDeps(session, address, { entry: 'transact', fuel });
   const sent: { batch?: AppliedBatch } = {};
   const writer = openWriter({
     ...parts,

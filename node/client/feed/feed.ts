@@ -25,8 +25,8 @@ import { emptyVersion } from './format-replica.ts';
 import {
   netChanges,
   programLoader,
+  type ReplayDeps,
   type ReplayedVersion,
-  type ReplayParts,
   replayRecord,
 } from './replay.ts';
 import { type BuiltVersion, Replica, type TrieReplicaMaker } from './replica.ts';
@@ -75,7 +75,7 @@ export async function* followFeed(
   const { signal } = session;
   const replica = new Replica(source, options.after?.built, options.makeTries);
   const programs = programLoader(session, source);
-  const parts = { table, source, replica, sandboxFor: programs.sandboxFor };
+  const deps = { table, source, replica, sandboxFor: programs.sandboxFor };
   let position: FeedPosition | undefined = options.after;
   let skips = position === undefined;
   /** The chain time at which the node last lacked something. */
@@ -93,7 +93,7 @@ export async function* followFeed(
                 position,
                 (!position && options.snapshot) || positionOf(latest),
               )
-            : await nextStep(parts, position!, latest);
+            : await nextStep(deps, position!, latest);
           // This can fail, so the position must not have moved yet.
           const separator = step.kind === 'failed' ? null : await replica.separatorAt(step);
           skips = false;
@@ -143,20 +143,20 @@ async function snapshotStep(
 
 /** Returns only a position if the next record is that of a failed transition. */
 async function nextStep(
-  parts: ReplayParts,
+  deps: ReplayDeps,
   position: FeedPosition,
   { head }: FeedHead,
 ): Promise<FeedVersion | (FeedPosition & { readonly kind: 'failed' })> {
   const { version, root, next } = position;
   if (next === unknownRecord) throw gapError(`a record of version ${version}`);
-  const found: FeedRecord | null = next < head.transitions ? await parts.source.record(next) : null;
+  const found: FeedRecord | null = next < head.transitions ? await deps.source.record(next) : null;
   if (found === null && next < head.transitions) throw gapError(`the record of transition ${next}`);
   // Between two consecutive records, all new versions are empty. Only the last one has a known root.
   const later = found?.record ?? head;
   if (later.version > version) {
     const { root: emptyRoot } = later.version === version + 1 ? later : emptyVersion;
     const deleted = { version: version + 1, root: emptyRoot, next };
-    if (!(await parts.replica.isEmpty(deleted)))
+    if (!(await deps.replica.isEmpty(deleted)))
       throw wrongAnswer(`a version ${later.version} that has rows, but no transition`);
     return { ...deleted, kind: 'delete', timeMs: null, proof: null, orders: [], changes: [] };
   }
@@ -168,10 +168,10 @@ async function nextStep(
     );
   const { outcome, timeMs } = record;
   if (outcome.kind === 'failed') return { ...position, kind: 'failed', next: next + 1 };
-  const made = await replayRecord(parts, record, outcome.root);
+  const made = await replayRecord(deps, record, outcome.root);
   // An edit has no messages. For any other transition, a node could otherwise hide who sent what.
   if (made === null && !record.isEdit)
     throw gapError(`the input or the program of transition ${next}`);
-  const known = made ?? (await netChanges(parts.replica, record, outcome.root));
+  const known = made ?? (await netChanges(deps.replica, record, outcome.root));
   return { ...known, version: version + 1, root: outcome.root, next: next + 1, timeMs, proof };
 }

@@ -43,7 +43,7 @@ export type ReplayedVersion = {
   readonly changes: Iterable<TextChange>;
 };
 
-export type ReplayParts = {
+export type ReplayDeps = {
   readonly table: Uint8Array;
   readonly source: FeedSource;
   readonly replica: Replica;
@@ -57,14 +57,14 @@ export type ReplayParts = {
  * @throws TableError AUDIT_REEXECUTION, TABLE_FEED_GAP, TABLE_NOT_RUN
  */
 export async function replayRecord(
-  parts: ReplayParts,
+  deps: ReplayDeps,
   record: TransitionRecord,
   root: Uint8Array,
 ): Promise<ReplayedVersion | null> {
-  const input = await parts.source.input(record);
-  const sandbox = record.program && (await parts.sandboxFor(record));
+  const input = await deps.source.input(record);
+  const sandbox = record.program && (await deps.sandboxFor(record));
   if (input === null || (record.program !== null && sandbox === null)) return null;
-  const run = { ...parts, record, root, input, sandbox };
+  const run = { ...deps, record, root, input, sandbox };
   try {
     const made = await replay(run);
     if (made !== null) return made;
@@ -78,7 +78,7 @@ export async function replayRecord(
   );
 }
 
-type RecordRun = ReplayParts & {
+type RecordRun = ReplayDeps & {
   readonly record: TransitionRecord;
   readonly root: Uint8Array;
   readonly input: Uint8Array;

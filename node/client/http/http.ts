@@ -347,7 +347,7 @@ function clientOn(
   };
 }
 
-type Part<K extends keyof Client> = Pick<Client, K>;
+type Methods<K extends keyof Client> = Pick<Client, K>;
 
 const byId = (id: string) => ({ params: { id: checkedId(id) } });
 const byKey = (key: Uint8Array) => ({ params: { key: hex(key) } });
@@ -356,11 +356,11 @@ const byCid = (cid: Cid) => ({ params: { cid: formatCid(cid) } });
 
 function chainEndpoints(
   transport: Transport,
-): Part<
+): Methods<
   'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
 > &
-  Part<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> &
-  Part<'limits' | 'limitChanges'> {
+  Methods<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> &
+  Methods<'limits' | 'limitChanges'> {
   const { url } = transport;
   return {
     status: (asking) => call(transport, routes.status, {}, asking, refuseStrangers),
@@ -406,8 +406,8 @@ function chainEndpoints(
 
 function jobEndpoints(
   transport: Transport,
-): Part<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel' | 'forget'> &
-  Part<'output' | 'keepsOutputs' | 'uplink'> {
+): Methods<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel' | 'forget'> &
+  Methods<'output' | 'keepsOutputs' | 'uplink'> {
   const slow = { answerMs: receiptAnswerMs };
   const inTurn = submissionQueue();
   return {
@@ -465,7 +465,7 @@ function jobEndpoints(
 function accountEndpoints(
   transport: Transport,
   { reported }: LatestReads,
-): Part<
+): Methods<
   | 'account'
   | 'submitTransaction'
   | 'transaction'
@@ -522,7 +522,7 @@ function blobEndpoints(
   transport: Transport,
   idleMs: number,
   { lacking }: StoreEndpoints,
-): Part<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
+): Methods<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
   const named = ({ cid: reported }: BlobView, cid: Cid): Cid => {
     if (reported !== formatCid(cid))
       throw mismatch(cid, `${plainText(reported, 80)}, according to the node`);

@@ -3,7 +3,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { nextSerialOf, taskKeys } from '../../../protocol/ledger/tasks/store.ts';
 import { type OwnedEntry, ownedEntryCodec } from '../../../protocol/machine/value.ts';
 import { serialOf } from '../../program/machine.ts';
-import { type InboxParts, nextMessages } from './listen.ts';
+import { type InboxDeps, nextMessages } from './listen.ts';
 
 /** The largest page size that a node returns. */
 const pageCountMax = 1_000;
@@ -26,8 +26,8 @@ type Waiter = {
  * Returns a function that starts waiting for the reply with a given context. Call it before sending the
  * message.
  */
-export function openAnswers(parts: InboxParts): (context: string) => Promise<AwaitedAnswer> {
-  const { node, retryPolicy } = parts;
+export function openAnswers(deps: InboxDeps): (context: string) => Promise<AwaitedAnswer> {
+  const { node, retryPolicy } = deps;
   const waiters = new Map<string, Waiter>();
   /** Entries with a lower serial number were already seen, or are older than the first message. */
   let nextSerial = 0;
@@ -45,7 +45,7 @@ export function openAnswers(parts: InboxParts): (context: string) => Promise<Awa
   };
   const watch = async (over: AbortSignal): Promise<void> => {
     const signal = AbortSignal.any([retryPolicy.signal, over]);
-    const until = { ...parts, retryPolicy: { ...retryPolicy, signal } };
+    const until = { ...deps, retryPolicy: { ...retryPolicy, signal } };
     try {
       while (!over.aborted) {
         const found = await nextMessages(until, { cursor: `${nextSerial}`, limit: pageCountMax });

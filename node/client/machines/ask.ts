@@ -19,7 +19,7 @@ import {
   machineIn,
   runStep,
   type StepAnswer,
-  type StepParts,
+  type StepDeps,
   type StepRun,
 } from '../../verifier/answer-step.ts';
 import type { Client } from '../http/http.ts';
@@ -28,7 +28,7 @@ import { latestOf } from '../http/latest.ts';
 /** Maximum runs of a step: one per entry that it may read, plus a few in case the state changes. */
 const runCountMax = 64;
 
-export type AskParts = StepParts & {
+export type AskDeps = StepDeps & {
   readonly trust: Trust | null;
   /** Cache of programs by content id, so that they are not fetched again. */
   readonly programs?: Recent<Uint8Array>;
@@ -49,11 +49,11 @@ type HeldProof = EpochEntry & { readonly bytes: Uint8Array };
 export async function askMachine(
   node: Client,
   message: Message,
-  parts: AskParts,
+  deps: AskDeps,
 ): Promise<AskOutcome> {
   const { isRead, leastHeight, ...asked } = await latestOf(node).proved(
-    provedAnswer(node, message, parts),
-    parts,
+    provedAnswer(node, message, deps),
+    deps,
   );
   return { asked, isRead, leastHeight };
 }
@@ -61,11 +61,11 @@ export async function askMachine(
 async function provedAnswer(
   node: Client,
   message: Message,
-  parts: AskParts,
+  deps: AskDeps,
 ): Promise<Omit<AskOutcome & AskedAnswer, 'asked' | 'staleWarning'>> {
-  const { signal, programs } = parts;
+  const { signal, programs } = deps;
   const prove = async (key: Uint8Array): Promise<HeldProof> =>
-    audited(await node.stateProof(key, { signal }), parts);
+    audited(await node.stateProof(key, { signal }), deps);
   const record = machineKeys.machine(message.to.to);
   let first = await prove(record);
   const cid = machineIn(first, message).program as Cid;
@@ -82,7 +82,7 @@ async function provedAnswer(
       [first, missing, read] = [last, read.map(({ key }) => key), []];
       continue;
     }
-    const ran = await runStep([first, ...read, last], program, message, parts);
+    const ran = await runStep([first, ...read, last], program, message, deps);
     // The run has checked the program against its content id.
     programs?.set(hex(cid), program);
     if ('answer' in ran) {
@@ -99,7 +99,7 @@ async function provedAnswer(
   throw new MachineError('MACHINE_NO_ANSWER', 'the machine changes faster than it can be read');
 }
 
-function audited(bytes: Uint8Array, { trust }: AskParts): HeldProof {
+function audited(bytes: Uint8Array, { trust }: AskDeps): HeldProof {
   const { proved, proof, code, findings } = auditStateProof(bytes, trust, { nowMs: Date.now() });
   if (proved !== null) return { ...proved, epoch: proof!.final.epoch, bytes };
   const { because } = findings.find((finding) => finding.code === code)!;

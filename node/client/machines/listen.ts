@@ -36,7 +36,7 @@ const tryCountMax = 5;
 /** What the account adds to an answer's deposit, as a multiple of the price: enough for about 1 KiB. */
 const freePrices = 12n;
 
-export type InboxParts = {
+export type InboxDeps = {
   readonly node: Client;
   readonly address: Uint8Array;
   readonly retryPolicy: Retrier;
@@ -46,7 +46,7 @@ type InboxFilter = { readonly context?: string; readonly from?: string; readonly
 
 /** Returns the oldest messages that match the filter; empty if none arrives within a few seconds. */
 export async function nextMessages(
-  { node, address, retryPolicy }: InboxParts,
+  { node, address, retryPolicy }: InboxDeps,
   filter: InboxFilter & { readonly limit: number },
 ): Promise<readonly EntryView[]> {
   const { signal } = retryPolicy;
@@ -58,10 +58,10 @@ export async function nextMessages(
 
 /** Returns the oldest message that matches the filter, with its key. */
 export async function nextMessage(
-  parts: InboxParts,
+  deps: InboxDeps,
   filter: InboxFilter,
 ): Promise<readonly [string, OwnedEntry] | null> {
-  const [found] = await nextMessages(parts, { ...filter, limit: 1 });
+  const [found] = await nextMessages(deps, { ...filter, limit: 1 });
   return found === undefined ? null : [found.key, ownedEntryCodec.decode(unhex(found.bytes)!)];
 }
 
@@ -77,7 +77,7 @@ export type ListenOptions = {
   readonly trouble?: (key: string, reason: string) => void;
 };
 
-type ListenParts = InboxParts & {
+type ListenDeps = InboxDeps & {
   readonly price: bigint;
   readonly entry: ReadEntry;
   readonly update: (update: Update) => Promise<void>;
@@ -91,17 +91,17 @@ type OpenContext = (context: string) => Promise<Pick<Delivery, 'context'> | null
  * handles the message again.
  */
 export async function listenTo(
-  parts: ListenParts,
+  deps: ListenDeps,
   open: OpenContext,
   adapter: Adapter,
   { count = Number.POSITIVE_INFINITY, trouble, hasChanged }: ListenOptions = {},
 ): Promise<void> {
-  const { signal } = parts.retryPolicy;
+  const { signal } = deps.retryPolicy;
   let nextSerial = 0;
   let limit = 1;
   /** Filters locally, because the node cannot tell which sealed contexts belong to this endpoint. */
   const nextOwn = async () => {
-    for (const { key, bytes } of await nextMessages(parts, { cursor: `${nextSerial}`, limit })) {
+    for (const { key, bytes } of await nextMessages(deps, { cursor: `${nextSerial}`, limit })) {
       const entry = ownedEntryCodec.decode(unhex(bytes)!);
       const opened = await open(entry.envelope!.context);
       [nextSerial, limit] = [serialOf(key) + 1, opened === null ? skippedCountMax : 1];
@@ -132,8 +132,8 @@ export async function listenTo(
     const sends =
       reply === null
         ? []
-        : [funded(plainMessage(reply, answer.method, answer.value), tokens, parts.price)];
-    await take(parts, key, sends);
+        : [funded(plainMessage(reply, answer.method, answer.value), tokens, deps.price)];
+    await take(deps, key, sends);
     handled += 1;
   }
 }
@@ -180,7 +180,7 @@ async function answerOf(
 
 /** Retries need no proof: the update consumes the entry `key`, so the ledger applies at most one. */
 async function take(
-  { entry, update, retryPolicy }: ListenParts,
+  { entry, update, retryPolicy }: ListenDeps,
   key: string,
   sends: readonly Message[],
 ): Promise<void> {

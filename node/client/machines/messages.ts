@@ -33,7 +33,7 @@ import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { checkRecipient, IdentifierError } from '../accounts/identifiers.ts';
 import { trustOf } from '../trust-option.ts';
 import { openAnswers, type ReceivedEntry } from './answers.ts';
-import { type AskParts, askMachine } from './ask.ts';
+import { type AskDeps, askMachine } from './ask.ts';
 import { emptyMachine } from './empty-machine.ts';
 import type { AskOptions, MachineAccount } from './machine-account.ts';
 import { type NeedsProof, sharing, UpdateGoneError } from './outbox.ts';
@@ -65,7 +65,7 @@ export function machineMethods(session: AccountSession): MachineMethods {
 
   const upload = async (program: Uint8Array): Promise<string> =>
     formatCid(await node.putBlob(program, { signal }));
-  const askParts = async ({ trust, executor = ownExecutor }: AskOptions): Promise<AskParts> => ({
+  const askParts = async ({ trust, executor = ownExecutor }: AskOptions): Promise<AskDeps> => ({
     executor,
     signal,
     programs,

@@ -7,7 +7,7 @@ import { ClientError } from '../../program/error.ts';
 import { MachineError, serialOf } from '../../program/machine.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
-import { type AskedAnswer, type AskParts, askMachine } from './ask.ts';
+import { type AskDeps, type AskedAnswer, askMachine } from './ask.ts';
 import { sharing } from './outbox.ts';
 
 /** Maximum number of methods whose history is kept. */
@@ -47,7 +47,7 @@ export type MachineReader = {
   /** The answer to a message, or null if it needs a turn. @throws MachineError for a bad proof */
   readonly attempt: (
     message: Message,
-    parts: () => Promise<AskParts>,
+    parts: () => Promise<AskDeps>,
   ) => Promise<AskedAnswer | null>;
 };
 

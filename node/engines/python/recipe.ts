@@ -23,7 +23,7 @@ export type PythonSources = {
   readonly files: readonly SideFile[];
 };
 
-export type RecipeParts = PythonSources & {
+export type RecipeInputs = PythonSources & {
   readonly manifest: Manifest;
   readonly form: InputForm;
 };
@@ -56,7 +56,7 @@ export function packSources(module: Uint8Array, { entry, files }: PythonSources)
 }
 
 /** Appends all sections of a recipe to a module. Without a module, returns the recipe itself. */
-export function packRecipe(parts: RecipeParts, module = emptyModule): Uint8Array {
+export function packRecipe(parts: RecipeInputs, module = emptyModule): Uint8Array {
   return concatBytes(
     module,
     packForm(packProgram(packSources(emptyModule, parts), parts.manifest), parts.form).subarray(
@@ -65,7 +65,7 @@ export function packRecipe(parts: RecipeParts, module = emptyModule): Uint8Array
   );
 }
 
-function readParts(module: Uint8Array): RecipeParts | null {
+function readParts(module: Uint8Array): RecipeInputs | null {
   try {
     const section = readModule(module).customs.find(({ name }) => name === pythonSection);
     const sources = section && tryDecode(sourcesCodec, module.subarray(section.start, section.end));
@@ -94,7 +94,7 @@ export function programRecipe(program: Uint8Array): Uint8Array | null {
 }
 
 /** Decodes untrusted bytes; null unless they are a recipe and nothing else. */
-export function recipeSources(recipe: Uint8Array): RecipeParts | null {
+export function recipeSources(recipe: Uint8Array): RecipeInputs | null {
   const parts = readParts(recipe);
   return parts !== null && sameBytes(packRecipe(parts), recipe) ? parts : null;
 }

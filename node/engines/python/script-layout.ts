@@ -44,7 +44,7 @@ export const commandName = 'python';
 export type LinkedSetting = Required<Omit<CommandSetting, 'name' | 'linker' | 'time'>>;
 
 /** Everything in the program of a script besides the engine. The source is in the job's parameters. */
-export type ScriptParts = {
+export type ScriptContents = {
   readonly setting: LinkedSetting;
   /** Whether the keeper of output files is linked in. */
   readonly isKept: boolean;
@@ -82,7 +82,7 @@ const addedCodec = codec('added files', largeProgramBytesMax, filesShape, 2 ** 1
 const isReserved = ({ name }: SideFile): boolean => `${name}/`.startsWith(`${addedFolder}/`);
 
 /** A zlib stream starts with this byte, and a .pyc file never does. */
-export function isPacked({ bytecode }: Pick<ScriptParts, 'bytecode'>): boolean {
+export function isPacked({ bytecode }: Pick<ScriptContents, 'bytecode'>): boolean {
   return bytecode.some(({ bytes }) => bytes[0] === 0x78);
 }
 
@@ -94,7 +94,7 @@ export function filesTooLarge(bytes: number): Error {
 }
 
 /** The files that the script finds. Bytecode without a source is left out. */
-async function visibleFiles({ files, added, bytecode }: ScriptParts): Promise<SideFile[]> {
+async function visibleFiles({ files, added, bytecode }: ScriptContents): Promise<SideFile[]> {
   const reserved = files.find(isReserved);
   if (reserved !== undefined) {
     const message = `${oneLine(reserved.name)} cannot be linked: ${addedFolder} is reserved for added modules`;
@@ -121,7 +121,7 @@ async function visibleFiles({ files, added, bytecode }: ScriptParts): Promise<Si
 /** @throws PythonError, CommandError */
 export async function linkScript(
   module: Uint8Array,
-  parts: ScriptParts,
+  parts: ScriptContents,
   { shims, keeper }: LinkedModules,
 ): Promise<LinkedScript> {
   const visible = await visibleFiles(parts);
@@ -151,7 +151,7 @@ export async function linkScript(
  * @throws PythonError, CommandError
  */
 export async function linkStandIn(
-  parts: ScriptParts,
+  parts: ScriptContents,
   modules: LinkedModules,
 ): Promise<LinkedScript> {
   // (module (memory PAGES) (func (export "_start")))
@@ -183,7 +183,7 @@ const plainSetting: LinkedSetting = {
   decompress: false,
 };
 
-function withoutFiles(setting: Partial<LinkedSetting>, isKept = false): ScriptParts {
+function withoutFiles(setting: Partial<LinkedSetting>, isKept = false): ScriptContents {
   return { setting: { ...plainSetting, ...setting }, isKept, files: [], added: [], bytecode: [] };
 }
 
@@ -197,7 +197,7 @@ export const scriptVariants = {
 
 export type ScriptVariant = keyof typeof scriptVariants;
 
-export function variantOf({ setting, isKept }: ScriptParts): ScriptVariant {
+export function variantOf({ setting, isKept }: ScriptContents): ScriptVariant {
   if (isKept) return 'kept';
   return setting.header ? 'header' : setting.cut === 'none' ? 'no-input' : 'plain';
 }
@@ -233,7 +233,7 @@ export function scriptSetting(setting: CommandSetting): LinkedSetting {
 }
 
 /** The parts that a program claims to have; null if it is not that of a script. @throws ProgramError */
-export function claimedParts(program: Uint8Array): ScriptParts | null {
+export function claimedParts(program: Uint8Array): ScriptContents | null {
   const origin = programOrigin(program);
   if (origin?.module !== pythonRelease.command) return null;
   const range = readModule(program).customs.find(({ name }) => name === addedSection);

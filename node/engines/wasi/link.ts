@@ -81,7 +81,7 @@ const elapsedOffset = 3_384;
 /** The errno of a call that the shim does not implement. */
 const notImplemented = 52;
 
-export type CommandParts = {
+export type CommandContents = {
   readonly module: Uint8Array;
   readonly shims: Shims;
   readonly setting: CommandSetting;
@@ -92,7 +92,7 @@ export type CommandParts = {
  * The result may still exceed a program limit, or be invalid if the module is. Admission checks that.
  * @throws CommandError, ProgramError
  */
-export function linkCommand({ module, shims, setting, files }: CommandParts): Uint8Array {
+export function linkCommand({ module, shims, setting, files }: CommandContents): Uint8Array {
   const guest = openGuest(module);
   const hiding = files.find((file) => hidesDevice(file.name));
   if (hiding !== undefined) throw notWasi(`the file name ${hiding.name} is reserved`);

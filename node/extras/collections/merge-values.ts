@@ -16,7 +16,7 @@ export type Merged<T> = { readonly value: T; readonly conflicts: readonly MergeC
 
 type Elements = readonly unknown[];
 /** Merges the base and two changed versions of the value at a path. Undefined means absent. */
-type PartMerge = (sides: Elements, path: readonly string[]) => unknown;
+type FieldMerge = (sides: Elements, path: readonly string[]) => unknown;
 
 /** Limited because a merge recurses for each level. */
 export const documentDepthMax = 512;
@@ -33,7 +33,7 @@ const textOf = (value: unknown): string =>
  */
 export function mergeThreeWay<T>(base: T | undefined, a: T, b: T): Merged<T> {
   const conflicts: MergeConflict[] = [];
-  const merge: PartMerge = (sides, path) => {
+  const merge: FieldMerge = (sides, path) => {
     const [was, other, kept] = sides;
     const [wasText, otherText, keptText] = sides.map(textOf);
     if (otherText === keptText || otherText === wasText) return kept;
@@ -74,7 +74,7 @@ type PlacedElement = { readonly value: unknown; readonly origin: number | undefi
 function mergeLists(
   sides: readonly [Elements, Elements, Elements],
   path: readonly string[],
-  merge: PartMerge,
+  merge: FieldMerge,
 ): unknown[] {
   const [base, other, kept] = sides;
   const byIndex = mergedByIndex(sides);

@@ -27,7 +27,7 @@ export type SimulatedHost = {
   collection<I = unknown, V = I>(name: string, algebra: Algebra<I, V>): SimulatedCollection<I, V>;
 };
 
-type HostProcessParts = {
+type HostProcessDeps = {
   readonly links: SimulatedLinks;
   readonly calls: MachineCall[];
   /** Keyed by the name and algebra of the collection. */
@@ -44,21 +44,21 @@ export class HostProcess implements SimulatedHost, Reach {
   readonly name: string;
   isUp = true;
   isApart = false;
-  readonly #parts: HostProcessParts;
+  readonly #deps: HostProcessDeps;
   readonly #start: (host: SimulatedHost) => void;
   readonly #replicas = new Map<string, SimulatedReplica>();
   readonly #handlers = new Map<string, (message: HostMessage) => void>();
   readonly #actions = new Map<string, { readonly act: () => void; readonly perSecond: number }>();
   #starts = 0;
 
-  constructor(name: string, start: (host: SimulatedHost) => void, parts: HostProcessParts) {
+  constructor(name: string, start: (host: SimulatedHost) => void, deps: HostProcessDeps) {
     this.name = name;
     this.#start = start;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   send(...[to, method, data, options = {}]: Parameters<SimulatedHost['send']>): void {
-    const { links, hosts, calls } = this.#parts;
+    const { links, hosts, calls } = this.#deps;
     demand(typeof to === 'string', 'a message must be addressed to a host or a machine by name');
     if (!this.#runs()) return;
     const from = this.name;
@@ -83,7 +83,7 @@ export class HostProcess implements SimulatedHost, Reach {
   }
 
   after(ms: number, act: () => void): void {
-    if (this.#runs()) this.#parts.links.after(ms, this.#untilCrash<void>(act));
+    if (this.#runs()) this.#deps.links.after(ms, this.#untilCrash<void>(act));
   }
 
   every(ms: number, act: () => void): void {
@@ -105,7 +105,7 @@ export class HostProcess implements SimulatedHost, Reach {
 
   collection<I, V>(name: string, algebra: Algebra<I, V>): SimulatedCollection<I, V> {
     demand(typeof algebra?.merge === 'function', 'a collection needs an algebra, such as sum');
-    const { links, replicas } = this.#parts;
+    const { links, replicas } = this.#deps;
     const id = JSON.stringify([name, algebra.name]);
     if (!replicas.has(id)) replicas.set(id, []);
     const replica =
@@ -124,12 +124,12 @@ export class HostProcess implements SimulatedHost, Reach {
   boot(): void {
     this.isUp = true;
     this.#starts++;
-    this.#parts.guard(this.name, () => this.#start(this));
+    this.#deps.guard(this.name, () => this.#start(this));
   }
 
   /** Retries until delivery, because a machine's message stays on the ledger until its host takes it. */
   fetch(message: HostMessage): void {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     links.transmit({
       from: message.from,
       to: this.name,
@@ -142,7 +142,7 @@ export class HostProcess implements SimulatedHost, Reach {
   /** Lets the schedule trigger this host's faults and actions. */
   tick(): void {
     const { name } = this;
-    const { links, guard } = this.#parts;
+    const { links, guard } = this.#deps;
     const { schedule } = links;
     const apartMs = this.isApart ? null : schedule.fault('partition', name);
     if (apartMs !== null) {
@@ -171,7 +171,7 @@ export class HostProcess implements SimulatedHost, Reach {
   }
 
   #crash(downMs: number): void {
-    const { links } = this.#parts;
+    const { links } = this.#deps;
     links.log(`${this.name} crashes`);
     this.isUp = false;
     this.#handlers.clear();
@@ -185,14 +185,14 @@ export class HostProcess implements SimulatedHost, Reach {
 
   #hear(message: HostMessage): void {
     const { from, method, value } = message;
-    this.#parts.links.log(`${this.name} gets ${method} ${sentJson(value)} from ${from}`);
-    this.#parts.guard(this.name, () => this.#handlers.get(method)?.(message));
+    this.#deps.links.log(`${this.name} gets ${method} ${sentJson(value)} from ${from}`);
+    this.#deps.guard(this.name, () => this.#handlers.get(method)?.(message));
   }
 
   #untilCrash<T>(act: (value: T) => void): (value: T) => void {
     const starts = this.#starts;
     return (value) => {
-      if (this.isUp && starts === this.#starts) this.#parts.guard(this.name, () => act(value));
+      if (this.isUp && starts === this.#starts) this.#deps.guard(this.name, () => act(value));
     };
   }
 }

@@ -51,7 +51,7 @@ const seats = 4;
 /** The account that creates the machines. No host can have this name. */
 const maker = 'the set-up';
 
-type LedgerParts = {
+type LedgerDeps = {
   readonly seed: number;
   readonly schedule: Schedule;
   readonly log: (line: string) => void;
@@ -89,7 +89,7 @@ export class SimulatedLedger {
   readonly jobs = new SimulatedJobs();
   readonly tables: SimulatedTables;
   readonly #rules = (knownRules ??= simulatedRules());
-  readonly #parts: LedgerParts;
+  readonly #deps: LedgerDeps;
   readonly #programs = new Map<string, SimulatedProgram>();
   /** The names of accounts and machines, by address. */
   readonly #names = new Map<string, string>();
@@ -99,8 +99,8 @@ export class SimulatedLedger {
   #last: BlockState;
   #ledger: MachineLedger;
 
-  constructor(parts: LedgerParts, snapshot?: string) {
-    this.#parts = parts;
+  constructor(deps: LedgerDeps, snapshot?: string) {
+    this.#deps = deps;
     this.#last =
       snapshot === undefined
         ? { map: genesisChain(this.#rules).map, height: 0, timeMs: 0, due: {} }
@@ -109,7 +109,7 @@ export class SimulatedLedger {
       ledger: () => this.#ledger,
       jobs: this.jobs,
       owner: addressOf(maker),
-      log: parts.log,
+      log: deps.log,
     });
     this.#ledger = this.#open(this.#last);
   }
@@ -190,7 +190,7 @@ export class SimulatedLedger {
    * @param endsAll - Whether to end all lanes, even if they are not due yet.
    */
   async block(endsAll = false): Promise<void> {
-    const { seed, schedule } = this.#parts;
+    const { seed, schedule } = this.#deps;
     const { height: below, timeMs: before, due } = this.#last;
     const height = below + 1;
     const timeMs = schedule.nowMs;
@@ -315,7 +315,7 @@ export class SimulatedLedger {
     const value = dataOf(entry.value, names);
     if (context === endpointOf(zeroDigest, account).context) {
       const message = { from: this.#nameOf(from), method, value };
-      this.#parts.arrived(account, { ...message, ...(reply && { reply: names.at(-1)! }) });
+      this.#deps.arrived(account, { ...message, ...(reply && { reply: names.at(-1)! }) });
       return;
     }
     const { code, detail } = noticeOf(entry.value);
@@ -328,7 +328,7 @@ export class SimulatedLedger {
   #endJob(id: Uint8Array): void {
     const { cursor, result, earners, finished, credit } = this.#ledger;
     const outcome = this.#runLane(id);
-    if (outcome === null) this.#parts.log(`${this.#laneName(id)} has no result`);
+    if (outcome === null) this.#deps.log(`${this.#laneName(id)} has no result`);
     const value = outcome === 'failed' ? null : outcome;
     const record = cursor.job(id)!;
     const end = jobEnds[outcome instanceof Uint8Array ? 'settled' : (outcome ?? 'expired')];
@@ -347,7 +347,7 @@ export class SimulatedLedger {
   /** Returns null for an unknown program or input, or if the schedule injects a failure. */
   #runLane(id: Uint8Array): SimulatedLaneResult {
     const task = this.#ledger.task(id).get()!;
-    const isFaulty = (): boolean => this.#parts.schedule.fault('fail', this.#laneName(id)) !== null;
+    const isFaulty = (): boolean => this.#deps.schedule.fault('fail', this.#laneName(id)) !== null;
     if (task.kind === 'compute' || task.kind === 'finish') {
       const outcome = this.jobs.compute(task);
       return outcome === null || isFaulty() ? null : outcome;
@@ -368,7 +368,7 @@ export class SimulatedLedger {
         const { from, messages } = batches[at]!;
         const summary = messages.map(({ method, value }) => `${method} ${value.text}`).join('; ');
         const end = outcome.kind === 'failed' ? `: ${outcome.code} ${outcome.detail}` : '';
-        this.#parts.log(
+        this.#deps.log(
           `${this.#nameOf(owner.address)} runs ${summary} from ${this.#nameOf(from)}${end}`,
         );
       }

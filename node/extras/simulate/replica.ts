@@ -33,7 +33,7 @@ export type SimulatedCollection<I = unknown, V = I> = {
   root(): string;
 };
 
-type ReplicaParts = {
+type ReplicaDeps = {
   readonly host: string;
   readonly nowMs: () => number;
   readonly log: (line: string) => void;
@@ -65,15 +65,15 @@ export class SimulatedReplica {
   /** Pending pulls, which are lost in a crash. */
   readonly pulls = new Map<SimulatedReplica, PullQueue>();
   readonly #records = new Map<string, unknown>();
-  readonly #parts: ReplicaParts;
+  readonly #deps: ReplicaDeps;
   readonly #all: readonly SimulatedReplica[];
   readonly #scope: Omit<CollectionScope, 'draft' | 'nowMs'>;
 
   /** @param all - The replicas of the same collection. This replica adds itself to the list. */
-  constructor(name: string, algebra: string, all: SimulatedReplica[], parts: ReplicaParts) {
+  constructor(name: string, algebra: string, all: SimulatedReplica[], deps: ReplicaDeps) {
     const definition = { name, algebra, writers: null, order: null, salt: '' };
     let nonces = 0;
-    this.#parts = parts;
+    this.#deps = deps;
     this.#all = all;
     this.#scope = {
       id: collectionId(definition),
@@ -81,8 +81,8 @@ export class SimulatedReplica {
       verify,
       location: '',
       bytesMax: 2 ** 28,
-      signer: nativeKeys(hash('dev', 'simulated peer', parts.host)),
-      nonce: () => hash('dev', parts.host, ++nonces).subarray(0, 8),
+      signer: nativeKeys(hash('dev', 'simulated peer', deps.host)),
+      nonce: () => hash('dev', deps.host, ++nonces).subarray(0, 8),
     };
     all.push(this);
   }
@@ -108,11 +108,7 @@ export class SimulatedReplica {
   }
 
   #transact<T>(work: (scope: CollectionScope) => RecordWork<T>): T {
-    return transactOn(
-      this.#records,
-      { ...this.#scope, nowMs: firstMs + this.#parts.nowMs() },
-      work,
-    );
+    return transactOn(this.#records, { ...this.#scope, nowMs: firstMs + this.#deps.nowMs() }, work);
   }
 
   #pull(from: SimulatedReplica): PullQueue {
@@ -130,7 +126,7 @@ export class SimulatedReplica {
     );
     const { added, refusals } = this.#transact((scope) => writeEntries(scope, [entryDraft]));
     if (refusals[0]) throw new CollectionError(refusals[0].code, refusals[0].reason);
-    for (const { value } of added) this.#parts.log(`writes ${key} = ${value}`);
+    for (const { value } of added) this.#deps.log(`writes ${key} = ${value}`);
     this.#spread(this.#transact(({ draft }) => announcements(draft, added)));
   }
 
@@ -142,7 +138,7 @@ export class SimulatedReplica {
     const { id: collection, definition } = this.#scope;
     for (const message of messages) {
       const frame = peerFrameCodec.encode({ version: 1, collection, message });
-      this.#parts.transmit(to.#parts.host, `${message.kind} of ${definition.name}`, () =>
+      this.#deps.transmit(to.#deps.host, `${message.kind} of ${definition.name}`, () =>
         to.#hear(this, peerFrameCodec.decode(frame).message),
       );
     }
@@ -151,7 +147,7 @@ export class SimulatedReplica {
   #hear(from: SimulatedReplica, message: PeerMessage): void {
     const answer = this.#transact((scope) => answerPeer(scope, this.#pull(from), message));
     for (const { key, value } of answer.added ?? [])
-      this.#parts.log(`learns ${key} = ${value} from ${from.#parts.host}`);
+      this.#deps.log(`learns ${key} = ${value} from ${from.#deps.host}`);
     this.#send(from, answer.back);
     this.#spread(answer.onward ?? [], from);
   }

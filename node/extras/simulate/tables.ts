@@ -38,7 +38,7 @@ type DeclaredTable = {
   cache?: { readonly root: string; readonly lines: ReadonlyMap<string, string> };
 };
 
-type SimulatedTableParts = {
+type SimulatedTableDeps = {
   readonly ledger: () => MachineLedger;
   readonly jobs: SimulatedJobs;
   readonly owner: Uint8Array;
@@ -46,13 +46,13 @@ type SimulatedTableParts = {
 };
 
 export class SimulatedTables {
-  readonly #parts: SimulatedTableParts;
+  readonly #deps: SimulatedTableDeps;
   readonly #tables = new Map<string, DeclaredTable>();
   /** Callbacks that are waiting for a transition, by the tag of its batch. */
   readonly #unanswered = new Map<bigint, MachineCall['answered']>();
 
-  constructor(parts: SimulatedTableParts) {
-    this.#parts = parts;
+  constructor(deps: SimulatedTableDeps) {
+    this.#deps = deps;
   }
 
   has(name: string): boolean {
@@ -61,7 +61,7 @@ export class SimulatedTables {
 
   /** Creates a table unless the snapshot has it. Returns whether the table is new. */
   declare(name: string, { id }: SimulatedProgram): boolean {
-    const { ledger, owner } = this.#parts;
+    const { ledger, owner } = this.#deps;
     const address = tableAddress(ledger().rules.network, owner, name);
     const head = tableStore(ledger().cursor).head(address).get();
     const program = parseCid(id)!;
@@ -77,7 +77,7 @@ export class SimulatedTables {
   }
 
   async send(writer: Uint8Array, call: MachineCall): Promise<void> {
-    const { ledger, jobs, owner } = this.#parts;
+    const { ledger, jobs, owner } = this.#deps;
     const { to, method, answered, budget = batchBudget } = call;
     const isEdit = method === 'edit' && sameBytes(writer, owner);
     const { batch, each } = await contentOf(call, isEdit).catch((error: unknown) => {
@@ -104,7 +104,7 @@ export class SimulatedTables {
 
   /** Lets the seats confirm new versions, and answers the batches whose transitions have ended. */
   endBlock(): void {
-    const ledger = this.#parts.ledger();
+    const ledger = this.#deps.ledger();
     const store = tableStore(ledger.cursor);
     const { seats, seatSet } = ledger.rules;
     for (const [name, declared] of this.#tables) {
@@ -116,7 +116,7 @@ export class SimulatedTables {
       while (declared.reported < this.head(name).transitions) {
         const record = store.transition(table, declared.reported++).get()!;
         const answer = this.#answerOf(record);
-        this.#parts.log(
+        this.#deps.log(
           `${name} ends a batch: ${answer.failure ?? `version ${record.version + 1}`}`,
         );
         this.#unanswered.get(record.tag)?.(answer);
@@ -128,7 +128,7 @@ export class SimulatedTables {
   head(name: string): TableHead {
     const declared = this.#tables.get(name);
     demand(declared, `${name} cannot be read before setup has ended`);
-    return tableStore(this.#parts.ledger().cursor).head(declared.address).get()!;
+    return tableStore(this.#deps.ledger().cursor).head(declared.address).get()!;
   }
 
   get(name: string, key: string): unknown {
@@ -141,7 +141,7 @@ export class SimulatedTables {
   }
 
   #lines(name: string): ReadonlyMap<string, string> {
-    const { jobs } = this.#parts;
+    const { jobs } = this.#deps;
     const { root } = this.head(name);
     const declared = this.#tables.get(name)!;
     if (declared.cache?.root !== hex(root)) {
@@ -159,7 +159,7 @@ export class SimulatedTables {
       const { code, detail } = outcome.failure;
       return { failure: `${code}${detail && `: ${detail}`}`, value: null };
     }
-    const refused = refusals === null ? [] : refusalsIn(this.#parts.jobs.read(refusals));
+    const refused = refusals === null ? [] : refusalsIn(this.#deps.jobs.read(refusals));
     return { failure: null, value: { version: version + 1, refusals: refused } };
   }
 }

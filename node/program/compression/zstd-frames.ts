@@ -11,10 +11,10 @@ export type ZstdFrame = {
   readonly hasChecksum: boolean;
   readonly needsDictionary: boolean;
   /** Reads the next few blocks. All parts must be read before the next frame. */
-  readonly nextPart: () => Promise<FramePart>;
+  readonly nextPart: () => Promise<FramePiece>;
 };
 
-export type FramePart = { readonly bytes: Uint8Array; readonly isLast: boolean };
+export type FramePiece = { readonly bytes: Uint8Array; readonly isLast: boolean };
 
 const frameMagic = 0xfd2fb528;
 const blockBytesMax = 128 * 1024;
@@ -66,7 +66,7 @@ async function openFrame(magic: Uint8Array, input: ByteReader): Promise<ZstdFram
   const dictionary = await field([0, 1, 2, 4][flags & 3]!);
   const sizeBytes = [isSingleSegment ? 1 : 0, 2, 4, 8][flags >> 6]!;
   const size = (await field(sizeBytes)) + (sizeBytes === 2 ? 256 : 0);
-  const nextPart = async (): Promise<FramePart> => {
+  const nextPart = async (): Promise<FramePiece> => {
     let isLast = false;
     for (let count = 0; count < partBlockCount && !isLast; count++) {
       const header = await field(3);

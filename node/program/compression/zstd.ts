@@ -3,7 +3,7 @@ import { Decompress } from 'fzstd';
 import { ClientError } from '../error.ts';
 import { xxh64 } from './xxh64.ts';
 import { type Pieces, pieceBytes, throughZlib } from './zlib.ts';
-import { type FramePart, littleEndian, type ZstdFrame, zstdFrames } from './zstd-frames.ts';
+import { type FramePiece, littleEndian, type ZstdFrame, zstdFrames } from './zstd-frames.ts';
 
 /** The largest window that `zstd --long` can use. Its memory is used only as output fills it. */
 const windowLogMax = 31;
@@ -36,7 +36,7 @@ export async function* unzstd(pieces: Pieces, path: string): Pieces {
   }
 }
 
-async function* partsFrom(first: FramePart, frame: ZstdFrame): Pieces {
+async function* partsFrom(first: FramePiece, frame: ZstdFrame): Pieces {
   for (let part = first; ; part = await frame.nextPart()) {
     yield part.bytes;
     if (part.isLast) return;
@@ -50,7 +50,7 @@ async function* decodePortably(frame: ZstdFrame, path: string): Pieces {
   const decoder = new Decompress((piece) => output.push(piece));
   const hash = hasChecksum ? xxh64() : null;
   let bytes = 0;
-  let part: FramePart;
+  let part: FramePiece;
   do {
     part = await frame.nextPart();
     decoder.push(part.bytes, part.isLast);

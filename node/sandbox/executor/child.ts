@@ -15,7 +15,7 @@ import { type OpenedProgram, openProgram } from './program.ts';
 import { localFailure, runTask, type TaskHost } from './run-task.ts';
 import {
   type ChildMessage,
-  type ItemPart,
+  type ItemSlice,
   itemAt,
   type ParentMessage,
   type Task,
@@ -114,7 +114,7 @@ let transactions: Promise<typeof import('./child-transactions.ts')> | undefined;
 /** Apart from those, because it needs packages. If they are unreadable, the parent answers the reads. */
 let reading: Promise<typeof import('./stored-rows.ts')> | undefined;
 
-async function attempt(task: Task, parts: readonly ItemPart[]): Promise<TaskResult> {
+async function attempt(task: Task, parts: readonly ItemSlice[]): Promise<TaskResult> {
   try {
     if (task.kind === 'machine') {
       turns ??= import('./turn.ts').catch((error: Error) => {
@@ -150,7 +150,7 @@ function residentBytes(): number {
   return lastReading.bytes;
 }
 
-let parts: ItemPart[] = [];
+let parts: ItemSlice[] = [];
 process.on('message', async (message: ParentMessage) => {
   if (message.kind === 'items') {
     parts.push(message.part);

@@ -136,7 +136,7 @@ export type TaskResult =
 
 /** Messages to a child: all parts of a task's items in order, then the task itself. */
 export type ParentMessage =
-  | { readonly kind: 'items'; readonly part: ItemPart }
+  | { readonly kind: 'items'; readonly part: ItemSlice }
   /** `stepMs` is the minimum time between two progress messages. */
   | { readonly kind: 'task'; readonly task: Task; readonly stepMs: number };
 
@@ -144,13 +144,13 @@ export type ParentMessage =
 export const partItemCount = 8_192;
 
 /** An item as the child sees it: a file, a range of a file, or the index of a generated item. */
-export type TaskItem = string | bigint | FilePart;
+export type TaskItem = string | bigint | FileSlice;
 
 /** A byte range of a file that holds many items. */
-export type FilePart = { readonly path: string; readonly start: number; readonly bytes: number };
+export type FileSlice = { readonly path: string; readonly start: number; readonly bytes: number };
 
 /** Some items of a subtask in compact form, because a million paths would not fit in a child's heap. */
-export type ItemPart = {
+export type ItemSlice = {
   /** For each item, its index if it is generated, or -1 if it is in a file. */
   readonly indices: Int32Array;
   /** For each item, the number of its file and its offset in that file. */
@@ -165,7 +165,10 @@ export type ItemPart = {
 };
 
 /** Packs items. @param place - Converts a path for the child. */
-export function packItems(items: readonly ItemSource[], place: (path: string) => string): ItemPart {
+export function packItems(
+  items: readonly ItemSource[],
+  place: (path: string) => string,
+): ItemSlice {
   const indices = new Int32Array(items.length).fill(-1);
   const files = new Uint32Array(items.length);
   const starts = new Uint32Array(items.length);
@@ -190,9 +193,9 @@ export function packItems(items: readonly ItemSource[], place: (path: string) =>
   return { indices, files, starts, lengths, ends, paths: Buffer.concat(paths) };
 }
 
-const decodedPaths = new WeakMap<ItemPart, readonly string[]>();
+const decodedPaths = new WeakMap<ItemSlice, readonly string[]>();
 
-function pathsOf(part: ItemPart): readonly string[] {
+function pathsOf(part: ItemSlice): readonly string[] {
   if (!decodedPaths.has(part)) {
     const { paths, ends } = part;
     const text = Buffer.from(paths.buffer, paths.byteOffset, paths.length);
@@ -205,7 +208,7 @@ function pathsOf(part: ItemPart): readonly string[] {
 }
 
 /** The item at a given index. */
-export function itemAt(parts: readonly ItemPart[], place: number): TaskItem {
+export function itemAt(parts: readonly ItemSlice[], place: number): TaskItem {
   const part = parts[Math.floor(place / partItemCount)]!;
   const at = place % partItemCount;
   const index = part.indices[at]!;

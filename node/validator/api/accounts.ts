@@ -21,7 +21,7 @@ import { type AccountView, cborType, type TransactionView } from '../../api-sche
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { batchMissingCode } from '../tables/batch-gate.ts';
 import type { Backlog } from './back-pressure.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { bondsOf, epochOf, seatsOwnedBy } from './epoch-view.ts';
 import { ApiServerError, RulingError, refused } from './error.ts';
 import { orderName } from './order-waiters.ts';
@@ -29,7 +29,7 @@ import { bytesResponse, json, type Route, route } from './route.ts';
 import { finalFreshness, reasonOf } from './status-view.ts';
 
 /** The routes of accounts and transactions. */
-export function accountRoutes({ node, log }: ApiParts, backlog: Backlog): readonly Route[] {
+export function accountRoutes({ node, log }: ApiDeps, backlog: Backlog): readonly Route[] {
   return [
     route(routes.account, ({ params }) => json(accountView(node, unhex(params.key)!))),
     route(routes.submitTransaction, async ({ request, body }) => {

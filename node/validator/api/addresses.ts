@@ -3,14 +3,14 @@ import { signedAddressCodec } from '../../../protocol/account/address-record.ts'
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { RulingError } from './error.ts';
 import { json, type Route, route } from './route.ts';
 
 /** Maximum number of concurrent requests. Each one queries several peers. */
 const answerCountMax = 8;
 
-export function addressRoutes({ directory }: ApiParts): readonly Route[] {
+export function addressRoutes({ directory }: ApiDeps): readonly Route[] {
   if (directory === undefined) return [];
   const answers = places(answerCountMax, 'address lookups');
   return [

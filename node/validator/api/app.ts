@@ -26,7 +26,7 @@ import { attestationRoutes } from './attestations.ts';
 import { createBacklog } from './back-pressure.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
-import type { ApiLog, ApiParts } from './dependencies.ts';
+import type { ApiDeps, ApiLog } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
@@ -61,27 +61,27 @@ export type App = OpenAPIHono<ApiEnv>;
 export type ApiOptions = { readonly streams?: Partial<StreamLimits> };
 
 /** Creates the HTTP API of a node: an application that handles requests without a socket. */
-export function createApi(parts: ApiParts, options: ApiOptions = {}): App {
-  const backlog = createBacklog(() => parts.node.state());
+export function createApi(deps: ApiDeps, options: ApiOptions = {}): App {
+  const backlog = createBacklog(() => deps.node.state());
   const routes = [
-    ...statusRoutes(parts, backlog),
-    ...jobRoutes(parts, backlog, { ...streamLimits, ...options.streams }),
-    ...outputRoutes(parts),
-    ...accountRoutes(parts, backlog),
-    ...addressRoutes(parts),
-    ...machineRoutes(parts),
-    ...tableRoutes(parts),
-    ...blobRoutes(parts),
-    ...chainRoutes(parts),
-    ...attestationRoutes(parts),
-    searchRoute(parts),
+    ...statusRoutes(deps, backlog),
+    ...jobRoutes(deps, backlog, { ...streamLimits, ...options.streams }),
+    ...outputRoutes(deps),
+    ...accountRoutes(deps, backlog),
+    ...addressRoutes(deps),
+    ...machineRoutes(deps),
+    ...tableRoutes(deps),
+    ...blobRoutes(deps),
+    ...chainRoutes(deps),
+    ...attestationRoutes(deps),
+    searchRoute(deps),
     ...pageRoutes(),
-  ].map((one) => refusingOutdatedClients(parts.node, one));
-  const app = guardedApp(parts, parts.log, routes);
+  ].map((one) => refusingOutdatedClients(deps.node, one));
+  const app = guardedApp(deps, deps.log, routes);
   let document: string | undefined;
   app.get(declared.openApi.path, (context) => {
     context.set('route', declared.openApi.path);
-    document ??= `${JSON.stringify(documentOf(app, parts.software), null, 2)}\n`;
+    document ??= `${JSON.stringify(documentOf(app, deps.software), null, 2)}\n`;
     return new Response(document, { headers: { 'content-type': 'application/json' } });
   });
   return app;

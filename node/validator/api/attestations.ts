@@ -9,14 +9,14 @@ import { statementAnswersCodec } from '../../api-schema/routes/statements.ts';
 import { cborType } from '../../api-schema/schemas.ts';
 import type { Attester } from '../runtime/node-interface.ts';
 import { places, placesByCaller } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, type Route, route } from './route.ts';
 
 /** Each request keeps its subject in memory. */
 const requestCountMax = 4;
 
-export function attestationRoutes({ node }: ApiParts): readonly Route[] {
+export function attestationRoutes({ node }: ApiDeps): readonly Route[] {
   const requests = places(requestCountMax, 'attestations');
   const statements = placesByCaller(requestCountMax, 'statements');
   const attester = (): Attester => {

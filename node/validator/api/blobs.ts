@@ -25,7 +25,7 @@ import { type BlobView, bytesType, cborType } from '../../api-schema/schemas.ts'
 import { olderClient } from '../storage/blobs/blob-uses.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import { bodyChunks, bodyPaces, places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { revealedValues } from './results.ts';
 import { resumableWork } from './resumable.ts';
@@ -39,14 +39,14 @@ const fetchCountMax = 4;
 const stalledMsMax = 20_000;
 
 /** The routes of blobs. */
-export function blobRoutes(parts: ApiParts): readonly Route[] {
-  const { blobs } = parts.node;
+export function blobRoutes(deps: ApiDeps): readonly Route[] {
+  const { blobs } = deps.node;
   const uploads = places(uploadCountMax, 'uploads');
   const lists = places(listCountMax, 'uploads of lists');
   const noteUpload = async ({ headers }: Request, cids: readonly Uint8Array[]): Promise<void> => {
     const id = unhex(headers.get('blob-submitter') ?? '');
     if (id?.length === publicKeyBytes && cids.length > 0)
-      await parts.node.noteUse({ kind: 'upload', id }, cids);
+      await deps.node.noteUse({ kind: 'upload', id }, cids);
   };
   return [
     route(routes.putBlob, ({ request }) =>
@@ -59,7 +59,7 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
         const keep = request.headers.get('blob-keep');
         if (keep === 'false') await noteUpload(request, [stored.cid]);
         else
-          await parts.node.noteUse(keep === 'true' ? { kind: 'data-put' } : olderClient, [
+          await deps.node.noteUse(keep === 'true' ? { kind: 'data-put' } : olderClient, [
             stored.cid,
           ]);
         return storedResponse(stored);
@@ -100,7 +100,7 @@ export function blobRoutes(parts: ApiParts): readonly Route[] {
         return json({ lacking: present.flatMap((isHere, at) => (isHere ? [] : [at])) });
       }),
     ),
-    downloadRoute(parts),
+    downloadRoute(deps),
   ];
 }
 
@@ -141,7 +141,7 @@ function malformedList(): ApiServerError {
 
 /** Fetches a blob from a peer; if none has it, it counts as unknown. */
 async function fetchFromPeers(
-  { node, peers }: ApiParts,
+  { node, peers }: ApiDeps,
   cid: Cid,
   signal: AbortSignal,
 ): Promise<void> {
@@ -149,11 +149,11 @@ async function fetchFromPeers(
   await node.fetch(cid, blobBytesMax, signal, stalledMsMax).catch(() => undefined);
 }
 
-function downloadRoute(parts: ApiParts): Route {
-  const { blobs } = parts.node;
+function downloadRoute(deps: ApiDeps): Route {
+  const { blobs } = deps.node;
   const fetches = places(fetchCountMax, 'blob fetches');
   const resume = resumableWork<void>('fetching the blob', workMsMax);
-  const revealed = revealedValues(parts.node);
+  const revealed = revealedValues(deps.node);
   /** The size of a blob, after fetching it from peers if necessary. */
   const fetchedSize = async (
     cid: Cid,
@@ -164,7 +164,7 @@ function downloadRoute(parts: ApiParts): Route {
     if (value !== null) await blobs.put(value);
     else if (fetch)
       await resume(formatCid(cid), gone, (signal) =>
-        fetches(() => fetchFromPeers(parts, cid, signal)),
+        fetches(() => fetchFromPeers(deps, cid, signal)),
       );
     return blobs.size(cid);
   };

@@ -47,9 +47,9 @@ export function formOf({ form }: Shape<unknown>): ShapeForm {
   return form;
 }
 
-type BodyPart = { readonly shape: Shape<unknown>; readonly wire: Wire; readonly at: string };
+type BodyField = { readonly shape: Shape<unknown>; readonly wire: Wire; readonly at: string };
 
-const isRejected = ({ shape, wire }: BodyPart): boolean =>
+const isRejected = ({ shape, wire }: BodyField): boolean =>
   rejectionBy(() => shape.read(wire, '')) !== null;
 
 /** @param wire - A value that the shape rejects. */
@@ -63,7 +63,7 @@ function faultIn(shape: Shape<unknown>, wire: Wire, at: string): string {
 }
 
 /** Empty unless the value is an array of a valid length and kind. */
-function partsOf(form: ShapeForm, wire: Wire, at: string): BodyPart[] {
+function partsOf(form: ShapeForm, wire: Wire, at: string): BodyField[] {
   if (!Array.isArray(wire)) return [];
   switch (form.kind) {
     case 'nullable':
@@ -89,7 +89,7 @@ function partsOf(form: ShapeForm, wire: Wire, at: string): BodyPart[] {
   }
 }
 
-function fieldsOf(layout: StructLayout, wire: readonly Wire[], prefix: string): BodyPart[] {
+function fieldsOf(layout: StructLayout, wire: readonly Wire[], prefix: string): BodyField[] {
   return Object.entries(layout)
     .slice(0, wire.length)
     .map(([name, shape], index) => ({ shape, wire: wire[index]!, at: prefix + name }));

@@ -22,7 +22,7 @@ import { HistoryError } from '../storage/chain/history-limit.ts';
 import { transactionsIn } from '../storage/chain/transaction-index.ts';
 import { actionView } from './action-view.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
@@ -33,11 +33,11 @@ const listCountMax = 4;
 const forever = { 'cache-control': 'public, max-age=31536000, immutable' };
 
 /** The routes of the chain. */
-export function chainRoutes(parts: ApiParts): readonly Route[] {
-  return [...networkRoutes(parts), ...blockRoutes(parts), stateRoute(parts)];
+export function chainRoutes(deps: ApiDeps): readonly Route[] {
+  return [...networkRoutes(deps), ...blockRoutes(deps), stateRoute(deps)];
 }
 
-function networkRoutes({ node }: ApiParts): readonly Route[] {
+function networkRoutes({ node }: ApiDeps): readonly Route[] {
   const { genesis } = node.rules;
   const bytes = genesisCodec.encode(genesis);
   const trust = formatTrust(checkpointOf(genesis, devPolicy));
@@ -53,7 +53,7 @@ function networkRoutes({ node }: ApiParts): readonly Route[] {
   ];
 }
 
-function blockRoutes({ node }: ApiParts): readonly Route[] {
+function blockRoutes({ node }: ApiDeps): readonly Route[] {
   const lists = places(listCountMax, 'lists of blocks');
   return [
     route(routes.blocks, ({ query: { from, limit } }) =>
@@ -137,7 +137,7 @@ async function finalHeader(node: AnwansiNode, block: string): Promise<Header> {
   return (await finalBlock(node, block)).block.header;
 }
 
-function stateRoute({ node, stateProof }: ApiParts): Route {
+function stateRoute({ node, stateProof }: ApiDeps): Route {
   return route(routes.state, async ({ params, query }) => {
     const key = unhex(params.key)!;
     if (query.proof === 'false') return json({ ...stateEntry(node, key), ...finalFreshness(node) });

@@ -39,7 +39,7 @@ export type PageOf<T> = (
   limit: number,
 ) => Promise<{ readonly data: readonly T[]; readonly next: string | null }>;
 
-export type ApiParts = Omit<GuardOptions, 'openToLocal'> & {
+export type ApiDeps = Omit<GuardOptions, 'openToLocal'> & {
   readonly node: AnwansiNode;
   readonly executor: Executor;
   /** A folder that the executor may read, for the programs that render results. */

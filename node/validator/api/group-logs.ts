@@ -12,7 +12,7 @@ import {
 import { bytesType } from '../../api-schema/schemas.ts';
 import { abortable } from '../../base/async.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { acceptsGzip, bytesResponse } from './route.ts';
 
 /** A log has at most 10 MiB, and rarely more than one. */
@@ -28,7 +28,7 @@ type BlobReader = (table: Uint8Array, cid: Uint8Array, signal: AbortSignal) => P
  * The writers of one group all ask for its log at the same time, and share one read. The returned function
  * takes the number of the group's record, and resolves to null if the blob is not a log.
  */
-export function groupLogReader(node: ApiParts['node'], readBlob: BlobReader) {
+export function groupLogReader(node: ApiDeps['node'], readBlob: BlobReader) {
   const logs = recent<Promise<GroupLog | null>>(keptLogCount);
   const reads = new Map<string, Promise<GroupLog | null>>();
   const readSlots = places(readCountMax, 'reads of logs');

@@ -13,7 +13,7 @@ import { plainText } from '../../base/text.ts';
 import { ForgetError } from '../runtime/forget.ts';
 import type { Backlog } from './back-pressure.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError, RulingError, refused } from './error.ts';
 import { type LastEvent, openStreams, readEventId, type StreamLimits } from './events.ts';
 import { jobView, unknownJob } from './job-view.ts';
@@ -33,21 +33,17 @@ const deletionCountMax = 4;
 const scannedCountMax = 1_000;
 
 /** The routes of jobs. */
-export function jobRoutes(
-  parts: ApiParts,
-  backlog: Backlog,
-  limits: StreamLimits,
-): readonly Route[] {
-  const streams = openStreams(parts.node, limits, parts.log);
-  const results = openResults(parts);
+export function jobRoutes(deps: ApiDeps, backlog: Backlog, limits: StreamLimits): readonly Route[] {
+  const streams = openStreams(deps.node, limits, deps.log);
+  const results = openResults(deps);
   return [
-    submitRoute(parts, backlog),
-    listRoute(parts),
-    showRoute(parts),
-    cancelRoute(parts),
-    forgetRoute(parts),
-    ...storeRoutes(parts),
-    ...laneRoutes(parts),
+    submitRoute(deps, backlog),
+    listRoute(deps),
+    showRoute(deps),
+    cancelRoute(deps),
+    forgetRoute(deps),
+    ...storeRoutes(deps),
+    ...laneRoutes(deps),
     route(routes.jobEvents, ({ params, request }) =>
       streams.open(unhex(params.id)!, lastEvent(request), request.signal),
     ),
@@ -70,7 +66,7 @@ function lastEvent({ headers }: Request): LastEvent {
   return readEventId(headers.get('last-event-id') ?? '') ?? malformed('Last-Event-ID', 'a height');
 }
 
-function submitRoute({ node, log }: ApiParts, backlog: Backlog): Route {
+function submitRoute({ node, log }: ApiDeps, backlog: Backlog): Route {
   const keys = recent<string>(keyCountMax);
   return route(routes.submitJob, async ({ request, body }) => {
     const key = idempotencyKey(request);
@@ -118,7 +114,7 @@ function nameGiven({ headers }: Request): string | null {
   return malformed('Job-Name', `a line of 1 to ${jobNameMax} characters, percent-encoded`);
 }
 
-async function placesGiven({ headers }: Request, { blobs }: ApiParts['node']): Promise<Cid | null> {
+async function placesGiven({ headers }: Request, { blobs }: ApiDeps['node']): Promise<Cid | null> {
   const given = headers.get('job-places');
   if (given === null) return null;
   const cid = parseCid(given);
@@ -132,7 +128,7 @@ function isEncoded(text: string): boolean {
   return tryOrNull(() => decodeURIComponent(text)) !== null;
 }
 
-function listRoute({ node }: ApiParts): Route {
+function listRoute({ node }: ApiDeps): Route {
   const lists = places(listCountMax, 'lists of jobs');
   return route(routes.jobs, ({ query: { cursor, limit, state } }) =>
     lists(async () => {
@@ -161,7 +157,7 @@ export function badCursor(cause: unknown): never {
   return malformed('query cursor', 'a cursor from the previous page', { cause });
 }
 
-function showRoute({ node }: ApiParts): Route {
+function showRoute({ node }: ApiDeps): Route {
   return route(routes.job, async ({ params }) => {
     const view = await jobView(node, unhex(params.id)!);
     if (view === null) throw unknownJob(node, params.id);
@@ -169,7 +165,7 @@ function showRoute({ node }: ApiParts): Route {
   });
 }
 
-function cancelRoute({ node }: ApiParts): Route {
+function cancelRoute({ node }: ApiDeps): Route {
   return route(routes.cancelJob, async ({ params }) => {
     const id = unhex(params.id)!;
     // A job without a view may have run in blocks that this node skipped, so it must not be marked.
@@ -182,7 +178,7 @@ function cancelRoute({ node }: ApiParts): Route {
   });
 }
 
-function forgetRoute({ node }: ApiParts): Route {
+function forgetRoute({ node }: ApiDeps): Route {
   const deletions = places(deletionCountMax, 'deletions');
   return route(routes.forgetJobs, ({ body }) =>
     deletions(async () => {

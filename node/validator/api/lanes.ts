@@ -11,7 +11,7 @@ import { cidView } from '../../api-schema/table-views.ts';
 import { observeRunningLanes } from '../runtime/stats/lane-kinds.ts';
 import type { ObservedLane } from '../runtime/stats/observed-lane.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { unknownJob } from './job-view.ts';
 import { requireReceiptState } from './results.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
@@ -20,8 +20,8 @@ import { tableAt } from './table-pages.ts';
 /** Maximum number of proofs in progress. Each reads the blocks of its job. */
 const proofCountMax = 8;
 
-export function laneRoutes(parts: ApiParts): readonly Route[] {
-  const { node } = parts;
+export function laneRoutes(deps: ApiDeps): readonly Route[] {
+  const { node } = deps;
   const proofs = places(proofCountMax, 'proofs of lanes');
   return [
     route(routes.jobLanes, async ({ params }) => {
@@ -32,7 +32,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
       const indexed = await node.tableJob(id);
       return json({
         state: record.state,
-        parts: record.subtasks,
+        deps: record.subtasks,
         table: indexed && {
           address: hex(indexed.table),
           version: indexed.version,
@@ -44,7 +44,7 @@ export function laneRoutes(parts: ApiParts): readonly Route[] {
     route(routes.jobLaneProof, ({ params }) =>
       proofs(async () => {
         const id = unhex(params.id)!;
-        await requireReceiptState(parts, id);
+        await requireReceiptState(deps, id);
         return bytesResponse(await node.laneProof(id), cborType);
       }),
     ),

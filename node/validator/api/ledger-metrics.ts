@@ -12,7 +12,7 @@ import type { ApiLog } from './dependencies.ts';
 import { orderName } from './order-waiters.ts';
 import { tableSpaceOf } from './table-space-view.ts';
 
-export type LedgerMetricsParts = {
+export type LedgerMetricsDeps = {
   readonly node: AnwansiNode;
   /** The recent growth of all tables, in bytes per day; null if it is not known. */
   readonly tableGrowth?: () => number | null;
@@ -24,8 +24,8 @@ export type LedgerMetricsParts = {
 const timedOrderCountMax = 8_192;
 const outcomes = ['done', 'failed', 'too_large'] as const;
 
-export function describeLedger(parts: LedgerMetricsParts, registry: Registry): void {
-  const { node, tableGrowth, accounts = [] } = parts;
+export function describeLedger(deps: LedgerMetricsDeps, registry: Registry): void {
+  const { node, tableGrowth, accounts = [] } = deps;
   const registers = [registry];
   const gauge = (name: string, help: string, read: () => number | Promise<number>): void => {
     const one: Gauge = new Gauge({

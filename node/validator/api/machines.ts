@@ -19,7 +19,7 @@ import type {
 } from '../../api-schema/schemas.ts';
 import { wait } from '../../base/async.ts';
 import { machineOf } from '../../program/machine.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { json, type Route, route } from './route.ts';
 import { finalFreshness } from './status-view.ts';
@@ -29,7 +29,7 @@ const pageLengthMax = 500_000;
 /** Maximum number of waiting requests. Further ones return at once, so that connections stay free. */
 const waitingCountMax = 128;
 
-export function machineRoutes({ node }: ApiParts): readonly Route[] {
+export function machineRoutes({ node }: ApiDeps): readonly Route[] {
   const { machines } = node;
   return [
     route(routes.machines, ({ query }) =>
@@ -105,7 +105,7 @@ export function machineRoutes({ node }: ApiParts): readonly Route[] {
   ];
 }
 
-function inboxRoute(node: ApiParts['node']): Route {
+function inboxRoute(node: ApiDeps['node']): Route {
   const { machines, watch } = node;
   let waiting = 0;
   return route(
@@ -148,7 +148,7 @@ function inboxRoute(node: ApiParts['node']): Route {
   );
 }
 
-function indexFreshness(node: ApiParts['node']): Freshness {
+function indexFreshness(node: ApiDeps['node']): Freshness {
   return finalFreshness(node, node.machines.timeMs());
 }
 
@@ -173,7 +173,7 @@ function* withPrefix(keys: Iterable<string>, prefix: string): Generator<string, 
 
 /** @param names - In ascending order from the cursor. Only the names on the page are read. */
 function pageFrom<T>(
-  node: ApiParts['node'],
+  node: ApiDeps['node'],
   names: Iterable<string>,
   { limit }: { readonly limit: number },
   view: (name: string) => T,

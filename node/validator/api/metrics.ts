@@ -8,7 +8,7 @@ import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, guardedApp } from './app.ts';
 import type { ApiEvent, ApiLog } from './dependencies.ts';
 import { describeLanes } from './lane-metrics.ts';
-import { countOrders, describeLedger, type LedgerMetricsParts } from './ledger-metrics.ts';
+import { countOrders, describeLedger, type LedgerMetricsDeps } from './ledger-metrics.ts';
 import type { GuardOptions } from './request-guard.ts';
 import { route } from './route.ts';
 import { hearingOf, statusOf } from './status-view.ts';
@@ -21,7 +21,7 @@ export type Measure = {
   readonly read: () => number | Promise<number>;
 };
 
-export type MetricsParts = LedgerMetricsParts & {
+export type MetricsDeps = LedgerMetricsDeps & {
   readonly software: string;
   readonly peers: () => readonly Peer[];
   readonly measures: readonly Measure[];
@@ -41,17 +41,17 @@ export type Metrics = {
 const methods = ['GET', 'HEAD', 'POST', 'DELETE'];
 
 /** Creates the metrics. No label holds a job, a peer or a content id, so cardinality is bounded. */
-export function createMetrics(parts: MetricsParts): Metrics {
+export function createMetrics(deps: MetricsDeps): Metrics {
   const registry = new Registry();
   // By default, the library samples the event loop's utilization ten times a second.
   const defaults = { register: registry, eventLoopUtilizationTimeout: 1_000 };
-  if (parts.process) collectDefaultMetrics(defaults);
-  describeNode(parts, registry);
-  describeLedger(parts, registry);
-  describeLanes(parts.node, registry);
-  countDamagedPages(parts.node, registry);
-  countExcesses(parts, registry);
-  for (const { name, help, read } of [...pageMeasures(parts.node), ...parts.measures]) {
+  if (deps.process) collectDefaultMetrics(defaults);
+  describeNode(deps, registry);
+  describeLedger(deps, registry);
+  describeLanes(deps.node, registry);
+  countDamagedPages(deps.node, registry);
+  countExcesses(deps, registry);
+  for (const { name, help, read } of [...pageMeasures(deps.node), ...deps.measures]) {
     const gauge: Gauge = new Gauge({
       name,
       help,
@@ -62,7 +62,7 @@ export function createMetrics(parts: MetricsParts): Metrics {
   const countJob = countJobs(registry);
   const countAnswer = countAnswers(registry);
   const orders = countOrders(registry);
-  const unwatch = parts.node.watch((event) => {
+  const unwatch = deps.node.watch((event) => {
     countJob(event);
     orders.follow(event);
   });
@@ -73,7 +73,7 @@ export function createMetrics(parts: MetricsParts): Metrics {
   return { registry, heard, stop: unwatch };
 }
 
-function describeNode({ node, software, peers }: MetricsParts, registry: Registry): void {
+function describeNode({ node, software, peers }: MetricsDeps, registry: Registry): void {
   const registers = [registry];
   const labelNames = ['version', 'node', 'network'];
   new Gauge({
@@ -181,7 +181,7 @@ function pageMeasures({ tables }: AnwansiNode): readonly Measure[] {
   ];
 }
 
-function countExcesses({ exceeded }: MetricsParts, registry: Registry): void {
+function countExcesses({ exceeded }: MetricsDeps, registry: Registry): void {
   const excesses: Counter<'limit'> = new Counter({
     name: 'anwansi_peer_budget_exceeded_total',
     help: 'Times that a connection was closed because of a limit on peers.',

@@ -5,7 +5,7 @@ import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { bytesType } from '../../api-schema/schemas.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { resumableWork } from './resumable.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
@@ -13,7 +13,7 @@ import { bytesResponse, json, type Route, route } from './route.ts';
 /** Maximum number of concurrent fetches (up to 16 MiB each). */
 const fetchCountMax = 8;
 
-export function outputRoutes({ node }: ApiParts): readonly Route[] {
+export function outputRoutes({ node }: ApiDeps): readonly Route[] {
   const fetches = places(fetchCountMax, 'output fetches');
   const resume = resumableWork<Uint8Array | null>('fetching the output', workMsMax);
   return [

@@ -16,7 +16,7 @@ import { nativeSuite } from '../../base/crypto.ts';
 import { settleReceipt } from '../../program/audit-result.ts';
 import { folderFiles } from '../../program/files.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError, RulingError } from './error.ts';
 import { hasEnded } from './events.ts';
 import { jobView, unknownJob } from './job-view.ts';
@@ -40,8 +40,8 @@ export type Results = {
   readonly result: (id: Uint8Array) => Promise<Uint8Array>;
 };
 
-export function openResults(parts: ApiParts): Results {
-  const { node, log } = parts;
+export function openResults(deps: ApiDeps): Results {
+  const { node, log } = deps;
   const make = rememberingMaker();
   const receipt = (id: Uint8Array): Promise<Uint8Array> =>
     make(`receipt ${hex(id)}`, async () => {
@@ -51,27 +51,27 @@ export function openResults(parts: ApiParts): Results {
     });
   return {
     receipt: async (id) => {
-      await requireReceiptState(parts, id);
+      await requireReceiptState(deps, id);
       return receipt(id);
     },
     result: async (id) => {
-      const view = await endedJob(parts, id);
+      const view = await endedJob(deps, id);
       if (view.state !== 'settled') throw withoutResult(view);
       return make(`result ${hex(id)}`, async () =>
-        settle(parts, await node.receipt(id), AbortSignal.timeout(makingMsMax)),
+        settle(deps, await node.receipt(id), AbortSignal.timeout(makingMsMax)),
       );
     },
   };
 }
 
 /** @throws ApiServerError, RulingError unless the job has settled or failed, and is not forgotten */
-export async function requireReceiptState(parts: ApiParts, id: Uint8Array): Promise<void> {
-  const view = await endedJob(parts, id);
+export async function requireReceiptState(deps: ApiDeps, id: Uint8Array): Promise<void> {
+  const view = await endedJob(deps, id);
   if (view.state !== 'settled' && view.state !== 'failed') throw withoutResult(view);
 }
 
 /** The view of a job that has ended. @throws ApiServerError API_JOB_UNKNOWN, API_JOB_NOT_ENDED */
-async function endedJob({ node }: ApiParts, id: Uint8Array): Promise<JobView> {
+async function endedJob({ node }: ApiDeps, id: Uint8Array): Promise<JobView> {
   const view = await jobView(node, id);
   if (view === null) throw unknownJob(node, hex(id));
   const { state, awaits } = view;
@@ -96,7 +96,7 @@ const stalledMsMax = 30_000;
 
 /** Audits the receipt, folds and renders the result, in a temporary folder. */
 async function settle(
-  { node, executor, scratch }: ApiParts,
+  { node, executor, scratch }: ApiDeps,
   receipt: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {

@@ -12,7 +12,7 @@ import { bareDigits } from '../../base/saved-text.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { ListedTable } from '../tables/catalog.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { json, type Route, route } from './route.ts';
 import { tableReader } from './table-pages.ts';
 
@@ -33,7 +33,7 @@ function tableResult(node: AnwansiNode, { address, name, owner }: ListedTable): 
   return { kind: 'table', id: hex(address), name, owners: owners.map(hex) };
 }
 
-export function searchRoute({ node }: ApiParts): Route {
+export function searchRoute({ node }: ApiDeps): Route {
   const searches = places(searchCountMax, 'searches');
   const reader = tableReader(node);
 

@@ -4,7 +4,7 @@ import type { NameView } from '../../api-schema/name-view.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import type { Health, Peer, Status } from '../../api-schema/schemas.ts';
 import type { Backlog } from './back-pressure.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { epochOf } from './epoch-view.ts';
 import { badCursor } from './jobs.ts';
 import { limitsViewOf } from './limits-view.ts';
@@ -12,12 +12,12 @@ import { json, type Route, route } from './route.ts';
 import { finalFreshness, healthOf, healthStatus, statusOf } from './status-view.ts';
 
 /** The routes of the node itself. */
-export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[] {
-  const { node, software } = parts;
+export function statusRoutes(deps: ApiDeps, backlog: Backlog): readonly Route[] {
+  const { node, software } = deps;
   const status = (): Status => {
-    const peers = parts.peers().filter((peer) => peer.connected).length;
-    const tableGrowth = parts.tableGrowth?.() ?? null;
-    const host = { software, peers, addresses: parts.addresses(), tableGrowth };
+    const peers = deps.peers().filter((peer) => peer.connected).length;
+    const tableGrowth = deps.tableGrowth?.() ?? null;
+    const host = { software, peers, addresses: deps.addresses(), tableGrowth };
     return { ...statusOf(node, host), backlogMs: backlog.ms() };
   };
   return [
@@ -34,14 +34,14 @@ export function statusRoutes(parts: ApiParts, backlog: Backlog): readonly Route[
     route(routes.limitChanges, async ({ query }) =>
       json({ ...finalFreshness(node), ...(await node.adminChanges(node.rules.network, query)) }),
     ),
-    route(routes.names, () => json({ data: nameViews(parts) })),
+    route(routes.names, () => json({ data: nameViews(deps) })),
     route(routes.dissent, ({ query: { program } }) => json(node.dissent(program))),
-    ...healthRoutes(async () => healthOf(status(), await parts.findings())),
-    ...pageRoutes(parts),
+    ...healthRoutes(async () => healthOf(status(), await deps.findings())),
+    ...pageRoutes(deps),
   ];
 }
 
-function nameViews({ node, names }: ApiParts): NameView[] {
+function nameViews({ node, names }: ApiDeps): NameView[] {
   const byKey = new Map(names?.().map((signed) => [hex(signed.statement.key), signed]));
   return node.rules.seats.flatMap(({ publicKey }, seat) => {
     const key = hex(publicKey);
@@ -78,7 +78,7 @@ function healthRoutes(health: () => Promise<Health>): readonly Route[] {
   ];
 }
 
-function pageRoutes({ node, peers, duties }: ApiParts): readonly Route[] {
+function pageRoutes({ node, peers, duties }: ApiDeps): readonly Route[] {
   return [
     route(routes.peers, ({ query: { cursor, limit } }) =>
       json(pageOfPeers(peers(), cursor ?? '', limit)),

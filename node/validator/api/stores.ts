@@ -4,7 +4,7 @@ import { unhex } from '../../../protocol/bytes.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { storeCheckSchema } from '../../api-schema/store-views.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { unknownJob } from './job-view.ts';
 import { json, type Route, route } from './route.ts';
@@ -12,7 +12,7 @@ import { json, type Route, route } from './route.ts';
 /** Maximum number of concurrent requests. Each one buffers a large body or queries all peers. */
 const answerCountMax = 8;
 
-export function storeRoutes({ node }: ApiParts): readonly Route[] {
+export function storeRoutes({ node }: ApiDeps): readonly Route[] {
   const answers = places(answerCountMax, 'store checks');
   return [
     route(routes.checkStores, ({ body }) =>

@@ -19,7 +19,7 @@ import { firstIndex } from '../../base/sorted-set.ts';
 import type { TableRoot } from '../tables/keeping.ts';
 import type { WantedTrie } from '../tables/node-tables.ts';
 import { type Eviction, retiredMs } from '../tables/page-store/page-store.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { listVersionReader, type RouteFetch } from './legacy/table-list.ts';
 import { resumableWork } from './resumable.ts';
@@ -79,7 +79,7 @@ export function unknown(what: string): never {
 }
 
 /** A table in the last final state. @throws ApiServerError API_TABLE_UNKNOWN */
-export function tableAt(node: ApiParts['node'], address: string) {
+export function tableAt(node: ApiDeps['node'], address: string) {
   const { header, map } = node.state().final;
   const cursor = new StateCursor(map);
   const store = tableStore(cursor);
@@ -91,7 +91,7 @@ export function tableAt(node: ApiParts['node'], address: string) {
 }
 
 /** Its functions reject with API_TABLE_UNAVAILABLE. */
-export function tableReader({ tables }: ApiParts['node']) {
+export function tableReader({ tables }: ApiDeps['node']) {
   const resume = resumableWork<Uint8Array | null>('fetching the page', workMsMax);
   const fetch: RouteFetch = async (cid, signal, read) => {
     const bytes = await resume(cidView(cid), signal, (stop) =>

@@ -6,7 +6,7 @@ import { cidView, retentionText, type TablePageView } from '../../api-schema/tab
 import { isSliceOver, nextSlice } from '../../base/async.ts';
 import type { TableRoot } from '../tables/keeping.ts';
 import { places, placesByCaller } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { bytesResponse, json, type ParamsOf, type Route, route } from './route.ts';
 import { hasPage, rootOfVersion, type TableReader, tableAt, unknown } from './table-pages.ts';
@@ -18,13 +18,13 @@ const witnessCountMax = 128;
 
 type VersionParams = ParamsOf<typeof routes.tablePages>;
 
-function versionAt(node: ApiParts['node'], { address, version }: VersionParams): TableRoot {
+function versionAt(node: ApiDeps['node'], { address, version }: VersionParams): TableRoot {
   const { store, table, head } = tableAt(node, address);
   const root = rootOfVersion(store, table, head, version) ?? unknown(`no version ${version}`);
   return { table, root };
 }
 
-export function versionRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
+export function versionRoutes({ node }: ApiDeps, reader: TableReader): readonly Route[] {
   /** Adds the likely reason to the error for a missing part of an earlier version. */
   const explain =
     ({ address, version }: VersionParams) =>
@@ -95,7 +95,7 @@ export function versionRoutes({ node }: ApiParts, reader: TableReader): readonly
 /** Maximum concurrent restore requests. Each buffers its whole body. */
 const restoreCountMax = { lists: 2, pages: 16 };
 
-export function restoreRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
+export function restoreRoutes({ node }: ApiDeps, reader: TableReader): readonly Route[] {
   const listSlots = places(restoreCountMax.lists, 'uploads of lists');
   const pageSlots = places(restoreCountMax.pages, 'uploads of pages');
   const restorable = (params: VersionParams): TableRoot => {

@@ -18,7 +18,7 @@ import {
 } from '../../api-schema/watched-spans.ts';
 import { isSliceOver, nextSlice, wait, withTimeout } from '../../base/async.ts';
 import { placesByCaller } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { json, type Route, route } from './route.ts';
 import { tableAt } from './table-pages.ts';
@@ -42,7 +42,7 @@ type WatchedTable = { readonly watchers: Set<HeldWatcher>; readonly wake: () => 
 
 /** Answers the watchers for which the latest version differs. Returns the milliseconds of its lookups. */
 async function compare(
-  node: ApiParts['node'],
+  node: ApiDeps['node'],
   address: string,
   watchers: readonly HeldWatcher[],
   signal: AbortSignal,
@@ -84,7 +84,7 @@ async function compare(
 }
 
 /** Starts the loop of a table. It ends when it finds no watchers, and then calls `ended`. */
-function watchTable(node: ApiParts['node'], address: string, ended: () => void): WatchedTable {
+function watchTable(node: ApiDeps['node'], address: string, ended: () => void): WatchedTable {
   const watchers = new Set<HeldWatcher>();
   let woken = Promise.withResolvers<void>();
   const wake = (): void => woken.resolve();
@@ -107,7 +107,7 @@ function watchTable(node: ApiParts['node'], address: string, ended: () => void):
   return { watchers, wake };
 }
 
-export function watchRoute({ node }: ApiParts): Route {
+export function watchRoute({ node }: ApiDeps): Route {
   const tables = new Map<string, WatchedTable>();
   const uploads = placesByCaller(uploadCountMax, 'uploads of watchers');
   const taken = { watchers: 0, spans: 0 };

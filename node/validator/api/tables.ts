@@ -43,7 +43,7 @@ import { isSliceOver, nextSlice, withTimeout } from '../../base/async.ts';
 import { isDefinitionProgram } from '../../program/definition-mark.ts';
 import { recordOfReceipt } from '../tables/journal/journal.ts';
 import { places } from './body.ts';
-import type { ApiParts } from './dependencies.ts';
+import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError } from './error.ts';
 import { batchResponder, groupLogReader } from './group-logs.ts';
 import { orderWaiter } from './order-waiters.ts';
@@ -55,22 +55,22 @@ import { oldestRecord, type TableReader, tableAt, tableReader, unknown } from '.
 import { restoreRoutes, versionRoutes } from './table-versions.ts';
 import { watchRoute } from './table-watchers.ts';
 
-export function tableRoutes(parts: ApiParts): readonly Route[] {
-  const reader = tableReader(parts.node);
+export function tableRoutes(deps: ApiDeps): readonly Route[] {
+  const reader = tableReader(deps.node);
   return [
-    ...headRoutes(parts),
-    definitionRoute(parts, reader),
-    ...transitionRoutes(parts, reader),
-    ...orderRoutes(parts, reader),
-    rowRoute(parts, reader),
-    ...rowHistoryRoutes(parts, reader),
-    ...versionRoutes(parts, reader),
-    watchRoute(parts),
-    ...restoreRoutes(parts, reader),
+    ...headRoutes(deps),
+    definitionRoute(deps, reader),
+    ...transitionRoutes(deps, reader),
+    ...orderRoutes(deps, reader),
+    rowRoute(deps, reader),
+    ...rowHistoryRoutes(deps, reader),
+    ...versionRoutes(deps, reader),
+    watchRoute(deps),
+    ...restoreRoutes(deps, reader),
   ];
 }
 
-function headRoutes({ node }: ApiParts): readonly Route[] {
+function headRoutes({ node }: ApiDeps): readonly Route[] {
   return [
     route(routes.tables, async ({ query: { cursor, limit, owner } }) => {
       const freshness = finalFreshness(node);
@@ -111,7 +111,7 @@ function headRoutes({ node }: ApiParts): readonly Route[] {
 const checkedProgramCountMax = 4_096;
 
 /** A typed client needs this program for its queries, so the scope `read` may get it, unlike other blobs. */
-function definitionRoute({ node }: ApiParts, reader: TableReader): Route {
+function definitionRoute({ node }: ApiDeps, reader: TableReader): Route {
   // A program with very many sections takes long to check, and anyone may ask for it again and again.
   const verdicts = recent<boolean>(checkedProgramCountMax);
   return route(routes.tableDefinition, async ({ params: { address, cid }, request }) => {
@@ -166,7 +166,7 @@ function refusalsOf(reader: TableReader, record: TransitionRecord): Uint8Array |
   return record.refusals;
 }
 
-function transitionRoutes({ node, stateProof }: ApiParts, reader: TableReader): readonly Route[] {
+function transitionRoutes({ node, stateProof }: ApiDeps, reader: TableReader): readonly Route[] {
   const batchResponse = batchResponder();
   const recordAt = ({
     address,
@@ -243,7 +243,7 @@ const arrivalMsMax = 3_000;
 /** Milliseconds that a receipt waits for its outcomes, which the node may have to get from a distant peer. */
 const attachMsMax = 500;
 
-function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): readonly Route[] {
+function orderRoutes({ node, stateProof }: ApiDeps, reader: TableReader): readonly Route[] {
   const awaitEnd = orderWaiter(node);
   const readLog = groupLogReader(node, reader.blob);
   const orderAt = ({ address, writer, tag }: ParamsOf<typeof routes.orderReceipt>) => {
@@ -312,7 +312,7 @@ function orderRoutes({ node, stateProof }: ApiParts, reader: TableReader): reado
   ];
 }
 
-function rowRoute({ node, stateProof }: ApiParts, reader: TableReader): Route {
+function rowRoute({ node, stateProof }: ApiDeps, reader: TableReader): Route {
   return route(
     routes.tableRow,
     async ({ params: { address }, query: { key, proof }, request: { signal } }) => {
@@ -333,7 +333,7 @@ function rowRoute({ node, stateProof }: ApiParts, reader: TableReader): Route {
 /** Maximum concurrent searches in the history of a row. Each reads one version or input after another. */
 const rowSearchCountMax = 2;
 
-function rowHistoryRoutes({ node }: ApiParts, reader: TableReader): readonly Route[] {
+function rowHistoryRoutes({ node }: ApiDeps, reader: TableReader): readonly Route[] {
   const searches = places(rowSearchCountMax, 'searches in the history of a row');
   const answer = (
     address: string,

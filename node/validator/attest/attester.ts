@@ -29,7 +29,7 @@ import { attestAnswerCountMax } from '../network/limits.ts';
 import { targetOf } from '../network/requests/route.ts';
 import { transfer } from '../network/requests/silence.ts';
 import type { AnwansiNode, Attester } from '../runtime/node-interface.ts';
-import { type AttestPlugin, type Parts, tell } from '../runtime/resources.ts';
+import { type AttestPlugin, type NodeDeps, tell } from '../runtime/resources.ts';
 import { addressKeeper } from './address.ts';
 import { subjectHolder } from './asking.ts';
 import { listBook, listChange } from './lists.ts';
@@ -74,12 +74,12 @@ export function attestPlugin(settings: AttestSettings): AttestPlugin {
         Object.assign(schedule, { rounds: 0, dueMs: 0 });
         return [listChange({ list, signatures: [] })];
       }),
-    start: (parts, node) => {
+    start: (deps, node) => {
       const stopping = new AbortController();
       const isDevSeat =
-        parts.options.keys !== null && devSeats.includes(hex(parts.options.keys.publicKey));
+        deps.options.keys !== null && devSeats.includes(hex(deps.options.keys.publicKey));
       const accounts = settings.accounts ?? (isDevSeat ? ['anybody'] : []);
-      const host = hostOf({ ...settings, accounts }, parts, node, stopping.signal);
+      const host = hostOf({ ...settings, accounts }, deps, node, stopping.signal);
       const book = listBook(host);
       const keepAddress = addressKeeper(host);
       let running: Promise<void> | null = null;
@@ -92,7 +92,7 @@ export function attestPlugin(settings: AttestSettings): AttestPlugin {
       };
       const timer = setInterval(() => {
         running ??= tick()
-          .catch((reason: unknown) => tell(parts, { kind: 'failed', reason, fatal: false }))
+          .catch((reason: unknown) => tell(deps, { kind: 'failed', reason, fatal: false }))
           .finally(() => (running = null));
       }, roundMs.first).unref();
       const stop = async (): Promise<void> => {
@@ -107,11 +107,11 @@ export function attestPlugin(settings: AttestSettings): AttestPlugin {
 
 function hostOf(
   { genesis, seed, accounts = [], warn }: AttestSettings,
-  parts: Parts,
+  deps: NodeDeps,
   node: AnwansiNode,
   signal: AbortSignal,
 ): AttestHost {
-  const { network, store, options } = parts;
+  const { network, store, options } = deps;
   let evm: EvmSigner | undefined;
   const signer = seed &&
     options.keys && { keys: options.keys, evm: () => (evm ??= evmSigner(seed)) };
@@ -122,8 +122,7 @@ function hostOf(
       ({ publicKey }) => !expelled.has(hex(publicKey)),
     );
     const peers = new Map<Hex, string[]>(all.map(({ publicKey }) => [hex(publicKey), []]));
-    for (const [peer, key] of await parts.peerSeats(all, introductionMs))
-      peers.get(key)!.push(peer);
+    for (const [peer, key] of await deps.peerSeats(all, introductionMs)) peers.get(key)!.push(peer);
     return peers;
   };
   return { node, network, store, signer, accounts, seats, signal, warn };

@@ -88,7 +88,7 @@ export type Fleet = {
   readonly close: () => Promise<void>;
 };
 
-type FleetParts = FleetOptions & {
+type FleetDeps = FleetOptions & {
   readonly queue: TaskQueue;
   readonly roster: Roster;
   readonly counts: FleetStatus['tasks'];
@@ -120,9 +120,9 @@ export function openFleet(options: FleetOptions): Fleet {
     roster.expire();
     for (const watch of watchers) watch();
   }, tickMs).unref();
-  const parts = { ...options, queue, roster, counts, judge, watchers, cores };
+  const deps = { ...options, queue, roster, counts, judge, watchers, cores };
   return {
-    lane: (facts) => openLane(parts, facts),
+    lane: (facts) => openLane(deps, facts),
     judge,
     clearCaches: roster.changeCacheId,
     areCachesClear: async () => {
@@ -141,8 +141,8 @@ export function openFleet(options: FleetOptions): Fleet {
 /** Outcomes of the first subtasks of a task, and the worker that produced them (null for the seat). */
 type Ran = { readonly worker: WorkerId | null; readonly outcomes: readonly SubtaskOutcome[] };
 
-function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): FleetLane {
-  const { executor, local, leaseMs, roster, counts, cores } = parts;
+function openLane(deps: FleetDeps, { nameAt, program, windowMs }: LaneFacts): FleetLane {
+  const { executor, local, leaseMs, roster, counts, cores } = deps;
   const begunMs = performance.now();
   const testimonies = new Map<number, Testimony>();
   const ownCores = executor.width?.() ?? 1;
@@ -167,7 +167,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     }
   };
 
-  const onWorkers = workerDispatch(parts, { begunMs, windowMs, onSeat, hasFreeCore });
+  const onWorkers = workerDispatch(deps, { begunMs, windowMs, onSeat, hasFreeCore });
 
   /** Retries a failed task on other workers, and finally on the seat. */
   const attempt = async (
@@ -178,7 +178,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     const failed: string[] = [];
     const mayRedeliver = (lost: WorkerId): boolean => {
       // The last attempt is counted below, like any other failure.
-      if (failed.length + 1 >= parts.attempts) return false;
+      if (failed.length + 1 >= deps.attempts) return false;
       failed.push(lost);
       roster.answered(lost, `killed: ${noAnswer}`);
       return true;
@@ -193,7 +193,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
         counts.done += 1;
         return ran;
       }
-      if (failed.push(ran.worker) >= parts.attempts) return local ? onSeat(task.runs, signal) : ran;
+      if (failed.push(ran.worker) >= deps.attempts) return local ? onSeat(task.runs, signal) : ran;
       counts.repeated += 1;
     }
   };
@@ -219,7 +219,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
       second.worker === null ? second.outcomes[at]! : (await onSeat([run], signal)).outcomes[0]!;
     for (const { worker: who, outcomes } of [first, second])
       if (who !== null)
-        parts.judge(testimonyOf(who, outcomes[at] as DoneOutcome), truth, nameAt(run.at ?? 0));
+        deps.judge(testimonyOf(who, outcomes[at] as DoneOutcome), truth, nameAt(run.at ?? 0));
     // Both runs agree on the subtasks before this one.
     if (at > 0) return { worker, outcomes: first.outcomes.slice(0, at) };
     return { worker: null, outcomes: [truth] };
@@ -229,7 +229,7 @@ function openLane(parts: FleetParts, { nameAt, program, windowMs }: LaneFacts): 
     if (hasFreeCore() || isShort()) return (await onSeat(runs, signal)).outcomes;
     const task = await packTask(program, runs);
     let ran = await attempt(task, [], signal);
-    if (ran.worker !== null && faultOf(ran) === null && Math.random() < parts.recheck)
+    if (ran.worker !== null && faultOf(ran) === null && Math.random() < deps.recheck)
       ran = await recheck(task, ran, signal);
     for (const [index, outcome] of ran.outcomes.entries()) {
       const { at } = runs[index]!;
@@ -265,8 +265,8 @@ type LaneSeat = {
  * Returns a function that sends a task to the workers, and repeats it if it is overdue. That function
  * resolves to the first answer from a worker not in `avoid`, or from the seat if it takes over.
  */
-function workerDispatch(parts: FleetParts, { begunMs, windowMs, onSeat, hasFreeCore }: LaneSeat) {
-  const { local, leaseMs, queue, roster, counts, watchers, cores } = parts;
+function workerDispatch(deps: FleetDeps, { begunMs, windowMs, onSeat, hasFreeCore }: LaneSeat) {
+  const { local, leaseMs, queue, roster, counts, watchers, cores } = deps;
   /** Number of tasks currently with workers, and the moving average of their duration. */
   let remoteCount = 0;
   let averageMs = 0;
@@ -322,7 +322,7 @@ function workerDispatch(parts: FleetParts, { begunMs, windowMs, onSeat, hasFreeC
         const isOverdue =
           nowMs - begunMs > windowMs / 2 && nowMs - sentMs > Math.max(2 * averageMs, windowMs / 8);
         // Only idle cores repeat a task; otherwise a lane that is merely late would be delayed further.
-        const mayAsk = remoteCount < cores() && withdrawals.length < parts.attempts;
+        const mayAsk = remoteCount < cores() && withdrawals.length < deps.attempts;
         if (!isOverdue || !(hasFreeCore() || mayAsk)) return;
         counts.repeated += 1;
         sentMs = nowMs;

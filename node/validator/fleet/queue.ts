@@ -57,7 +57,7 @@ export type TaskQueue = {
   readonly close: () => Promise<void>;
 };
 
-export type QueueParts = {
+export type QueueDeps = {
   readonly login: FleetLogin;
   readonly leaseMs: number;
   readonly roster: Roster;
@@ -88,8 +88,8 @@ type Arrival = { readonly worker: WorkerId; readonly count: number; readonly blo
 type ServerLink = { readonly nats: NatsConnection; readonly api: JetStreamManager };
 
 /** Connects in the background and keeps retrying, so that a node can run without its server. */
-export function openQueue(parts: QueueParts): TaskQueue {
-  const { login, leaseMs, log } = parts;
+export function openQueue(deps: QueueDeps): TaskQueue {
+  const { login, leaseMs, log } = deps;
   const open = new Map<string, OpenTask>();
   const closing = new AbortController();
   let link: ServerLink | null = null;
@@ -104,7 +104,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
     if (link !== null) send(link.nats, `task.${id}`, entry.ticket);
   };
   const repeat = (id: string, entry: OpenTask): void => {
-    parts.repeated();
+    deps.repeated();
     publish(id, entry);
   };
   const cancel = (id: string): void => {
@@ -120,7 +120,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
     for (const id of ids) send(nats, `cancel.${id}`, '.');
   };
 
-  const { forget, listenOn } = workerMessages(parts, open, cancel, () => link);
+  const { forget, listenOn } = workerMessages(deps, open, cancel, () => link);
 
   /** Syncs the stream with the open tasks, since tasks and answers are not acknowledged individually. */
   const reconcile = async ({ api }: ServerLink): Promise<void> => {
@@ -148,7 +148,7 @@ export function openQueue(parts: QueueParts): TaskQueue {
           'FLEET_IN_USE',
           'another node uses this server: a fleet can serve only one validator',
         );
-      const api = await abortable(createStream(nats, parts), ended);
+      const api = await abortable(createStream(nats, deps), ended);
       link = { nats, api };
       listenOn(nats);
       send(nats, 'reset', '.');
@@ -206,12 +206,12 @@ function openTask(asked: Pick<OpenTask, 'task' | 'avoid' | 'answered' | 'lost'>)
 
 /** Handles what workers send: greetings, claims of tasks, requests for blobs, and answers. */
 function workerMessages(
-  parts: QueueParts,
+  deps: QueueDeps,
   open: Map<string, OpenTask>,
   cancel: (id: string) => void,
   currentLink: () => ServerLink | null,
 ) {
-  const { login, leaseMs, roster } = parts;
+  const { login, leaseMs, roster } = deps;
   const arrivals = new Map<string, Arrival & { heardMs: number }>();
   const forget = (id: string): boolean => {
     arrivals.delete(id);
@@ -296,7 +296,7 @@ function workerMessages(
       bytes = Buffer.concat(arrival.blocks);
     }
     forget(id!);
-    if (delivery > 1 && entry.avoid.length === 0) parts.repeated();
+    if (delivery > 1 && entry.avoid.length === 0) deps.repeated();
     // After one lease period, a second worker may also have the task.
     if (performance.now() - entry.askedMs > leaseMs) cancel(id!);
     entry.answered({ worker, outcomes: decodeAnswer(entry.task.runs, bytes) });
@@ -313,7 +313,7 @@ function workerMessages(
       reply(message, tokens[0]!, hearAnswer(message.data, tokens));
     });
     listen(nats, 'status', (message) => {
-      reply(message, login.user, JSON.stringify(parts.status()));
+      reply(message, login.user, JSON.stringify(deps.status()));
     });
   };
   return { forget, listenOn };

@@ -41,7 +41,7 @@ const restMs = 50;
 /** Milliseconds between attempts to reach a seat that does not answer. */
 const callMs = 1_000;
 
-export type WorkerParts = {
+export type WorkerDeps = {
   readonly login: FleetLogin;
   readonly cores: number;
   readonly executor: Executor;
@@ -59,11 +59,11 @@ export type WorkerParts = {
  * Works until the signal fires. Then it finishes its tasks, or hands them back after `drainMs`.
  * @throws FleetError `FLEET_SERVER`, `FLEET_VERSION`, `FLEET_WORKER_IGNORED`; `FLEET_DENIED` for a wrong password
  */
-export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promise<void> {
-  const { login, log } = parts;
+export async function runWorker(deps: WorkerDeps, signal: AbortSignal): Promise<void> {
+  const { login, log } = deps;
   const host = hostname().replace(/[^\w-]/g, '-');
   const id = `${login.user}.${host.slice(0, 48)}-${randomBytes(3).toString('hex')}`;
-  const cleaner = cacheCleaner(parts.cache, log);
+  const cleaner = cacheCleaner(deps.cache, log);
   let lastWarning = '';
   const serve = async (nats: NatsConnection): Promise<void> => {
     checkPayload(nats);
@@ -73,7 +73,7 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
     void nats.closed().then(() => reset.abort());
     while (!nats.isClosed() && !signal.aborted) {
       reset = new AbortController();
-      await workShift({ ...parts, nats, id, cleaner, stopping: signal }, reset);
+      await workShift({ ...deps, nats, id, cleaner, stopping: signal }, reset);
     }
     await withTimeout(nats.flush(), callMs, () => undefined).catch(() => undefined);
   };
@@ -85,7 +85,7 @@ export async function runWorker(parts: WorkerParts, signal: AbortSignal): Promis
   await stayConnected(login, serve, failed, signal);
 }
 
-type Link = WorkerParts & {
+type Link = WorkerDeps & {
   readonly nats: NatsConnection;
   readonly id: WorkerId;
   readonly cleaner: CacheCleaner;

@@ -26,7 +26,7 @@ import { ignoreObservedAddresses } from './patches/host-internals.ts';
 import { withSodiumCipher } from './patches/noise-cipher.ts';
 import { batching, thrifty } from './patches/packets.ts';
 import { boundPeerRecords } from './patches/peer-records.ts';
-import { type GateParts, withGate } from './peers/closed.ts';
+import { type GateDeps, withGate } from './peers/closed.ts';
 import { type Discovery, discovery } from './peers/discovery.ts';
 import type { BanList } from './peers/expiring-peer-list.ts';
 import type { PeerBudgets } from './peers/peer-budget.ts';
@@ -41,7 +41,7 @@ const muxedStreamCountMax = inboundStreamCountMax * streamProtocols.length + 32;
 export type Host = Awaited<ReturnType<typeof createHost>>['host'];
 
 /** The parts that a host needs. */
-export type HostParts = {
+export type HostDeps = {
   readonly names: NetworkNames;
   readonly bans: BanList;
   /** Whether it finds peers through connected ones. */
@@ -49,7 +49,7 @@ export type HostParts = {
   /** Multiaddrs to advertise instead of the listen addresses. If empty, those are advertised. */
   readonly announce?: readonly string[];
   /** Set in a closed network. */
-  readonly closed?: GateParts | undefined;
+  readonly closed?: GateDeps | undefined;
   readonly budgets: PeerBudgets;
 };
 
@@ -60,7 +60,7 @@ export type HostParts = {
 export async function createHost(
   privateKey: PrivateKey,
   listen: readonly string[],
-  { names, bans, discover, announce = [], closed, budgets }: HostParts,
+  { names, bans, discover, announce = [], closed, budgets }: HostDeps,
 ) {
   const isLocal = listen.every((address) => /^\/(ip4\/127\.|ip6\/::1\/)/.test(address));
   const isBanned = (peer: PeerId): boolean => bans.has(peer.toString());

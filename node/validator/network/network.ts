@@ -44,7 +44,7 @@ import { listeningOf, stopHost } from './patches/host-internals.ts';
 import { checkLibrary } from './patches/library-check.ts';
 import type { SavedAddresses } from './peers/address-book.ts';
 import {
-  type GateParts,
+  type GateDeps,
   isAdmitted,
   keyOfConnection,
   type NetworkGate,
@@ -155,7 +155,7 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     gate !== null,
     budgets.isPreferred,
   );
-  const refused: GateParts['refused'] = (peer, address, reason, role) => {
+  const refused: GateDeps['refused'] = (peer, address, reason, role) => {
     log({ kind: 'stranger', peer, reason });
     setup.strangers.add(peer, address, reason, role);
   };
@@ -318,7 +318,7 @@ export type Setup = {
   /** Whether to discover peers through connected ones. */
   readonly discover: boolean;
   readonly announce: readonly string[];
-  readonly closed?: GateParts | undefined;
+  readonly closed?: GateDeps | undefined;
   /** Peers of our network that are connected now. */
   readonly here: Set<string>;
   readonly log: NetworkLog;

@@ -13,7 +13,7 @@ import { readBounded, writeWhole } from '../../base/files.ts';
 import { journalShare } from '../runtime/resources.ts';
 import { diskRemedy } from './disk-space.ts';
 import type { Log } from './log.ts';
-import type { ServerParts } from './start.ts';
+import type { ServerDeps } from './start.ts';
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
@@ -44,7 +44,7 @@ export type DiskState = DiskSample & {
   readonly quotas: Readonly<Record<QuotaName, number>>;
 };
 
-export async function measureDisk({ node, config, paths }: ServerParts): Promise<DiskState> {
+export async function measureDisk({ node, config, paths }: ServerDeps): Promise<DiskState> {
   const { blocks, bfree, bavail, bsize } = await statfs(paths.data);
   const quotaBytes = config.blobs.quota_bytes;
   return {

@@ -14,7 +14,7 @@ import { type FleetStatus, fleetStatusSchema, readJson } from '../fleet/messages
 import { askStatus } from '../fleet/queue.ts';
 import { checkServer } from '../fleet/stream.ts';
 import { fleetLanes } from '../runtime/fleet-lanes.ts';
-import type { FleetLanes, Parts } from '../runtime/resources.ts';
+import type { FleetLanes, NodeDeps } from '../runtime/resources.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import { checkPrivate } from './keys.ts';
@@ -23,7 +23,7 @@ import type { Log } from './log.ts';
 const fileBytesMax = 1024 * 1024;
 
 export type SeatFleet = {
-  readonly lanes: (parts: Parts) => FleetLanes;
+  readonly lanes: (deps: NodeDeps) => FleetLanes;
   readonly findings: () => readonly Finding[];
   readonly measures: readonly Measure[];
   readonly close: () => Promise<void>;
@@ -53,7 +53,7 @@ export async function startFleet(
     },
   });
   return {
-    lanes: (parts) => fleetLanes(parts, fleet),
+    lanes: (deps) => fleetLanes(deps, fleet),
     findings: () => fleetFindings(fleet.status(), local),
     measures: gauges.map(([name, help, read]) => ({
       name: `anwansi_fleet_${name}`,

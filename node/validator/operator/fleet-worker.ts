@@ -8,7 +8,7 @@ import { allowedStores, type StoreAccess, storesSchema } from '../../object-stor
 import { withStores } from '../../object-store/stores.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
-import { runWorker, type WorkerParts } from '../fleet/worker.ts';
+import { runWorker, type WorkerDeps } from '../fleet/worker.ts';
 import { installHashes } from '../runtime/hashes.ts';
 import { openBlobStore } from '../storage/blobs/blobs.ts';
 import { fleetUrl, knownValues, readToml } from './config.ts';
@@ -64,9 +64,9 @@ export async function readWorkerSettings(file: string): Promise<WorkerSettings> 
  */
 export async function startWorker(
   { login, cacheBytes, stores }: WorkerSettings,
-  options: Pick<WorkerParts, 'cores' | 'drainMs' | 'log' | 'joined'>,
+  options: Pick<WorkerDeps, 'cores' | 'drainMs' | 'log' | 'joined'>,
   signal: AbortSignal,
-  wrap: (executor: WorkerParts['executor']) => WorkerParts['executor'] = (executor) => executor,
+  wrap: (executor: WorkerDeps['executor']) => WorkerDeps['executor'] = (executor) => executor,
 ): Promise<void> {
   await installHashes();
   const folder = temporaryFolder('worker');

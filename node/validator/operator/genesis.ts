@@ -339,7 +339,7 @@ export const validatorSchema = 'anwansi/validator/1';
 const fileBytesMax = 16 * 1024;
 
 /** A future seat, and the peer id of its node. */
-export type PublicPart = { readonly seat: Seat; readonly peerId: string };
+export type PublicIdentity = { readonly seat: Seat; readonly peerId: string };
 
 /** The public part of a seat's key. */
 export function seatOf(seed: Uint8Array): Seat {
@@ -356,7 +356,7 @@ export function seatFields({ publicKey, vrfPublicKey, possession }: Seat) {
 }
 
 /** Formats the content of a validator file. */
-export function formatValidator({ seat, peerId }: PublicPart): string {
+export function formatValidator({ seat, peerId }: PublicIdentity): string {
   return `${JSON.stringify({ schema: validatorSchema, ...seatFields(seat), peerId }, null, 2)}\n`;
 }
 
@@ -364,7 +364,7 @@ export function formatValidator({ seat, peerId }: PublicPart): string {
  * Reads a validator file, and verifies that its owner has both keys.
  * @throws OperatorError `VALIDATOR_FILE_MALFORMED`, `VALIDATOR_POSSESSION`
  */
-export async function readValidator(file: string): Promise<PublicPart> {
+export async function readValidator(file: string): Promise<PublicIdentity> {
   const refuse = (reason: string): never => {
     throw new OperatorError({ code: 'VALIDATOR_FILE_MALFORMED', file, reason });
   };

@@ -28,7 +28,7 @@ import { reasonCode, reasonText } from './log.ts';
 /** How long an object store failure is reported as a finding, in milliseconds. */
 const troubleMs = 3_600_000;
 
-export type FindingParts = {
+export type FindingDeps = {
   readonly node: AnwansiNode;
   readonly peers: () => readonly Peer[];
   /** The directory whose disk is checked. */
@@ -36,26 +36,26 @@ export type FindingParts = {
 };
 
 /** Runs the checks. Each finding has a cause, a consequence and a remedy. */
-export async function findingsOf(parts: FindingParts): Promise<readonly Finding[]> {
+export async function findingsOf(deps: FindingDeps): Promise<readonly Finding[]> {
   return [
-    ...stoppedFinding(parts),
-    await diskFinding(parts),
-    ...flushFinding(parts),
-    ...damageFinding(parts),
-    ...haltFinding(parts),
-    ...restoreFinding(parts),
-    ...keyFinding(parts),
-    ...rulesFinding(parts),
-    ...storeFinding(parts),
-    ...laneFindings(parts.node, Date.now()),
-    clockFinding(parts),
-    peersFinding(parts),
-    quorumFinding(parts),
+    ...stoppedFinding(deps),
+    await diskFinding(deps),
+    ...flushFinding(deps),
+    ...damageFinding(deps),
+    ...haltFinding(deps),
+    ...restoreFinding(deps),
+    ...keyFinding(deps),
+    ...rulesFinding(deps),
+    ...storeFinding(deps),
+    ...laneFindings(deps.node, Date.now()),
+    clockFinding(deps),
+    peersFinding(deps),
+    quorumFinding(deps),
   ];
 }
 
 /** Why the node stopped; empty while it is running. */
-function stoppedFinding({ node }: FindingParts): readonly Finding[] {
+function stoppedFinding({ node }: FindingDeps): readonly Finding[] {
   const failure = node.failure();
   if (failure === null) return [];
   const code = reasonCode(failure.reason);
@@ -70,7 +70,7 @@ function stoppedFinding({ node }: FindingParts): readonly Finding[] {
   ];
 }
 
-async function diskFinding({ directory }: FindingParts): Promise<Finding> {
+async function diskFinding({ directory }: FindingDeps): Promise<Finding> {
   const free = await freeBytes(directory);
   const name = 'disk';
   const cause = `${Math.floor(free / 1024 ** 2)} MiB are free on the disk of ${directory}.`;
@@ -88,7 +88,7 @@ async function diskFinding({ directory }: FindingParts): Promise<Finding> {
   return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
 }
 
-function flushFinding({ directory }: FindingParts): readonly Finding[] {
+function flushFinding({ directory }: FindingDeps): readonly Finding[] {
   const failure = failedFlush(directory);
   if (failure === null) return [];
   return [
@@ -104,7 +104,7 @@ function flushFinding({ directory }: FindingParts): readonly Finding[] {
   ];
 }
 
-function damageFinding({ node }: FindingParts): readonly Finding[] {
+function damageFinding({ node }: FindingDeps): readonly Finding[] {
   const warning = damageWarning(node);
   if (warning === null) return [];
   const { meaning: cause, remedy } = warning;
@@ -113,7 +113,7 @@ function damageFinding({ node }: FindingParts): readonly Finding[] {
   return [{ name: 'damage', state: 'warning', cause, consequence, remedy }];
 }
 
-function haltFinding({ node }: FindingParts): readonly Finding[] {
+function haltFinding({ node }: FindingDeps): readonly Finding[] {
   const warning = haltWarning(node);
   if (warning === null) return [];
   const { meaning: cause, remedy } = warning;
@@ -121,7 +121,7 @@ function haltFinding({ node }: FindingParts): readonly Finding[] {
   return [{ name: 'halt', state: 'failed', cause, consequence, remedy }];
 }
 
-function restoreFinding({ node }: FindingParts): readonly Finding[] {
+function restoreFinding({ node }: FindingDeps): readonly Finding[] {
   const warning = restoreWarning(node);
   if (warning === null) return [];
   const { meaning, remedy } = warning;
@@ -130,7 +130,7 @@ function restoreFinding({ node }: FindingParts): readonly Finding[] {
 }
 
 /** A warning that another process may be using the key; empty if there is no sign of that. */
-function keyFinding({ node }: FindingParts): readonly Finding[] {
+function keyFinding({ node }: FindingDeps): readonly Finding[] {
   const warning = keyWarning(node, Date.now());
   if (warning === null) return [];
   return [
@@ -145,7 +145,7 @@ function keyFinding({ node }: FindingParts): readonly Finding[] {
 }
 
 /** Which seats are ready for new rules, and whether this node is; empty if none is. */
-function rulesFinding({ node }: FindingParts): readonly Finding[] {
+function rulesFinding({ node }: FindingDeps): readonly Finding[] {
   const view = readinessOf(node);
   if (view === undefined || view.ready.length === 0) return [];
   const name = 'rules';
@@ -170,7 +170,7 @@ function rulesFinding({ node }: FindingParts): readonly Finding[] {
 }
 
 /** Reports the last object that the seat could not read, for an hour after the failure. */
-function storeFinding({ node }: FindingParts): readonly Finding[] {
+function storeFinding({ node }: FindingDeps): readonly Finding[] {
   const trouble = node.storeTrouble();
   if (trouble === null || Date.now() - trouble.atMs > troubleMs) return [];
   const { error, atMs } = trouble;
@@ -185,7 +185,7 @@ function storeFinding({ node }: FindingParts): readonly Finding[] {
   ];
 }
 
-function clockFinding({ node }: FindingParts): Finding {
+function clockFinding({ node }: FindingDeps): Finding {
   const now = Date.now();
   const { aheadMs, text } = clockOf(node, now);
   const name = 'clock';
@@ -219,7 +219,7 @@ function clockFinding({ node }: FindingParts): Finding {
   };
 }
 
-function peersFinding({ node, peers }: FindingParts): Finding {
+function peersFinding({ node, peers }: FindingDeps): Finding {
   const all = peers();
   const connected = all.filter((peer) => peer.connected).length;
   const missing = all.filter((peer) => !peer.connected);
@@ -257,7 +257,7 @@ function peersFinding({ node, peers }: FindingParts): Finding {
   };
 }
 
-function quorumFinding({ node }: FindingParts): Finding {
+function quorumFinding({ node }: FindingDeps): Finding {
   const { heard, needed, missing, stalled } = hearingOf(node, Date.now());
   const enough = heard.length >= needed;
   if (heard.length === needed && missing.length > 0)

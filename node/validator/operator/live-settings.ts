@@ -15,7 +15,7 @@ import { type Log, reasonText } from './log.ts';
 const pollMs = 500;
 const liveKeys: readonly string[] = ['network.guests', 'network.refuse'];
 
-export type LiveSettingsParts = {
+export type LiveSettingsDeps = {
   readonly config: Config;
   /** Resolves the settings again, from the sources of `config`. */
   readonly reread?: (() => Promise<ResolvedConfig>) | undefined;
@@ -36,8 +36,8 @@ export type LiveSettings = {
 };
 
 /** @throws ApiServerError API_TOKEN_FILE */
-export async function watchSettings(parts: LiveSettingsParts): Promise<LiveSettings> {
-  const { config: started, reread, paths, gate, log } = parts;
+export async function watchSettings(deps: LiveSettingsDeps): Promise<LiveSettings> {
+  const { config: started, reread, paths, gate, log } = deps;
   const tokenFile = tokenFileOf(started.api, paths, gate !== null);
   const readToken = async (): Promise<string | null> => {
     // A data directory that was restored from its keys has no token yet.

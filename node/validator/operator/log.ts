@@ -241,7 +241,7 @@ export function laneLines(log: Log, node: Pick<AnwansiNode, 'seat' | 'turns'>): 
   };
 }
 
-export type ReportParts = {
+export type ReportDeps = {
   readonly log: Log;
   readonly node: AnwansiNode;
   readonly peers: () => readonly string[];
@@ -255,7 +255,7 @@ export type ReportParts = {
  * code. `ended` is called for the fatal error, even if it occurred before this call.
  */
 export function failureLines(
-  { log, node, ended }: Pick<ReportParts, 'log' | 'node' | 'ended'>,
+  { log, node, ended }: Pick<ReportDeps, 'log' | 'node' | 'ended'>,
   facts: Readonly<Record<string, unknown>> = {},
   limiter: LogLimiter = seldom(),
 ): (event: NodeEvent) => void {
@@ -283,7 +283,7 @@ export function failureLines(
 }
 
 /** Logs the events of a node until the returned function is called. */
-export function report({ log, node, peers, unreachable, ended }: ReportParts): () => void {
+export function report({ log, node, peers, unreachable, ended }: ReportDeps): () => void {
   const { parameters } = node.rules.genesis;
   const missing = missingLines(log);
   const clocks = clockLines(log);

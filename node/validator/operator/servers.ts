@@ -16,7 +16,7 @@ import { freeBytes } from './disk-space.ts';
 import { findingsOf } from './health-checks.ts';
 import { hostFindings } from './host-checks.ts';
 import type { Log } from './log.ts';
-import type { ServerParts, ServerStart } from './start.ts';
+import type { ServerDeps, ServerStart } from './start.ts';
 import { tableSpaceFinding, watchTableGrowth } from './table-growth.ts';
 
 const { version } = JSON.parse(
@@ -25,7 +25,7 @@ const { version } = JSON.parse(
 const software = `anwansi/${version}`;
 
 // The metrics include counters of the API and share its token, so they start after it.
-const measuring = new WeakMap<ServerParts, { metrics: Metrics; token: GuardOptions['token'] }>();
+const measuring = new WeakMap<ServerDeps, { metrics: Metrics; token: GuardOptions['token'] }>();
 
 const apiServer: ServerStart = async (parts) => {
   const { node, network, executor, scratch, config, paths, log, fleet, settings } = parts;
@@ -135,7 +135,7 @@ const metricsServer: ServerStart = async (parts) => {
 
 export const servers: readonly ServerStart[] = [apiServer, metricsServer];
 
-function peersOf(network: ServerParts['network']): readonly Peer[] {
+function peersOf(network: ServerDeps['network']): readonly Peer[] {
   return network
     .known()
     .map((peer) => ({ ...peer, id: peer.id ?? '', addresses: [...peer.addresses] }));

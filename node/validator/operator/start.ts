@@ -64,7 +64,7 @@ import { adoptGenesis, type GenesisFile, genesisOf } from './genesis.ts';
 import { logHostFindings } from './host-checks.ts';
 import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
-import { type LiveSettings, type LiveSettingsParts, watchSettings } from './live-settings.ts';
+import { type LiveSettings, type LiveSettingsDeps, watchSettings } from './live-settings.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
 import { beginRestore, mayHaveLostVotes } from './restore.ts';
 import { followReadiness } from './rules-readiness.ts';
@@ -82,7 +82,7 @@ export const stopMsMax = 20_000;
 export type Role = 'any' | 'validator' | 'observer';
 
 /** The parts of a node that servers use, such as its HTTP API. */
-export type ServerParts = {
+export type ServerDeps = {
   readonly node: AnwansiNode;
   readonly network: Libp2pNetwork;
   readonly executor: Executor;
@@ -105,13 +105,13 @@ export type RunningServer = {
 };
 
 /** Starts a server; if that fails, it closes what it opened. */
-export type ServerStart = (parts: ServerParts) => Promise<RunningServer>;
+export type ServerStart = (deps: ServerDeps) => Promise<RunningServer>;
 
 export type ValidatorOptions = {
   readonly paths: OperatorPaths;
   readonly config: Config;
   /** Lets the node apply or report later changes of its settings. */
-  readonly reread?: LiveSettingsParts['reread'];
+  readonly reread?: LiveSettingsDeps['reread'];
   /** The genesis file from the command line; null to use the data directory's genesis. */
   readonly genesisFile: string | null;
   readonly role: Role;
@@ -141,7 +141,7 @@ export type Validator = {
 export async function startValidator(options: ValidatorOptions): Promise<Validator> {
   const opened = nothingOpened();
   try {
-    return await startParts(options, opened);
+    return await startWith(options, opened);
   } catch (error) {
     for (const reason of await opened.closeAll(stopMsMax))
       options.log.warn({ reason }, 'cleanup failed');
@@ -149,7 +149,7 @@ export async function startValidator(options: ValidatorOptions): Promise<Validat
   }
 }
 
-async function startParts(options: ValidatorOptions, opened: OpenParts): Promise<Validator> {
+async function startWith(options: ValidatorOptions, opened: OpenResources): Promise<Validator> {
   const { paths, config, log } = options;
   const found = await genesisOf(paths, options.genesisFile);
   const genesis: GenesisFile = {
@@ -241,7 +241,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
   opened.add('the exchange of names', exchangeNames(node, direct, holder.keys, config));
 
   const servers: RunningServer[] = [];
-  const parts = {
+  const deps = {
     node,
     network,
     executor,
@@ -255,7 +255,7 @@ async function startParts(options: ValidatorOptions, opened: OpenParts): Promise
     settings,
   };
   for (const start of options.servers) {
-    const server = await start(parts);
+    const server = await start(deps);
     opened.add(server.name, () => server.stop());
     servers.push(server);
   }
@@ -322,7 +322,7 @@ const observer: SeatHolder = { seat: null, keys: null, seed: null };
 async function seatHolder(
   { paths, role, log }: ValidatorOptions,
   { genesis, network, adopted }: GenesisFile,
-  opened: OpenParts,
+  opened: OpenResources,
 ): Promise<SeatHolder> {
   if (isDevGenesis(genesis))
     log.warn(
@@ -381,10 +381,10 @@ async function removeOwn(file: string): Promise<void> {
 /** Minimum time for closing one part, in milliseconds, even after the time limit. */
 const partMsMin = 500;
 
-type OpenPart = { readonly part: string; readonly close: () => Promise<void> | void };
+type OpenResource = { readonly part: string; readonly close: () => Promise<void> | void };
 
 /** The parts that are open. */
-export type OpenParts = {
+export type OpenResources = {
   readonly add: (part: string, close: () => Promise<void> | void) => void;
   /**
    * Closes all parts, last one first. Further calls return the same result. A part that fails or
@@ -394,22 +394,22 @@ export type OpenParts = {
   readonly closeAll: (msMax: number) => Promise<readonly unknown[]>;
 };
 
-export function nothingOpened(): OpenParts {
-  const parts: OpenPart[] = [];
+export function nothingOpened(): OpenResources {
+  const resources: OpenResource[] = [];
   let closing: Promise<readonly unknown[]> | null = null;
   return {
-    add: (part, close) => void parts.push({ part, close }),
+    add: (part, close) => void resources.push({ part, close }),
     closeAll: (msMax) => {
-      closing ??= closeEach(parts, msMax);
+      closing ??= closeEach(resources, msMax);
       return closing;
     },
   };
 }
 
-async function closeEach(parts: OpenPart[], msMax: number): Promise<readonly unknown[]> {
+async function closeEach(resources: OpenResource[], msMax: number): Promise<readonly unknown[]> {
   const end = performance.now() + msMax;
   const failures: unknown[] = [];
-  for (let next = parts.pop(); next !== undefined; next = parts.pop()) {
+  for (let next = resources.pop(); next !== undefined; next = resources.pop()) {
     const ms = Math.max(partMsMin, Math.round(end - performance.now()));
     const { part, close } = next;
     try {

@@ -48,7 +48,7 @@ export type DamageWatch = {
   readonly stop: () => Promise<void>;
 };
 
-type RepairParts = {
+type RepairDeps = {
   readonly store: Store;
   readonly rules: LedgerRules;
   readonly network: Network;
@@ -56,7 +56,7 @@ type RepairParts = {
 type DamagedRow = { readonly bucket: Bucket; readonly height: number | null };
 
 /** @see spec/protocol/sync.md Y23 */
-export function watchDamage(parts: RepairParts, pauseMs: number = roundPauseMs): DamageWatch {
+export function watchDamage(deps: RepairDeps, pauseMs: number = roundPauseMs): DamageWatch {
   const stopping = new AbortController();
   const { signal } = stopping;
   const pending = new Map<string, DamagedRow>();
@@ -76,24 +76,24 @@ export function watchDamage(parts: RepairParts, pauseMs: number = roundPauseMs):
     throw error;
   };
   const store: Store = {
-    ...parts.store,
+    ...deps.store,
     get: async (bucket, key) => {
       const top = kept?.().final.height ?? 0;
-      const value = await parts.store.get(bucket, key).catch((error) => failed(error, bucket, key));
+      const value = await deps.store.get(bucket, key).catch((error) => failed(error, bucket, key));
       // A flipped bit in a key makes its row disappear.
       const height = value === null && bucket === 'block' ? readUint64(key) : 0;
       if (height > 0 && height <= top && height >= kept!().first) note(bucket, key);
       return value;
     },
     range: (bucket, range) =>
-      parts.store.range(bucket, range).catch((error) => failed(error, bucket)),
+      deps.store.range(bucket, range).catch((error) => failed(error, bucket)),
   };
   const repairAll = async (): Promise<void> => {
     for (const [name, { bucket, height }] of pending) {
       if (height === null || signal.aborted) continue;
       const repair =
         bucket === 'block'
-          ? fetchBlock({ ...parts, store }, height, kept!().final.epoch, signal)
+          ? fetchBlock({ ...deps, store }, height, kept!().final.epoch, signal)
           : dropCertificate(store, height);
       // A row that cannot be repaired now stays in the report, and is tried again.
       if (!(await repair.catch(() => false))) continue;
@@ -127,7 +127,7 @@ export function watchDamage(parts: RepairParts, pauseMs: number = roundPauseMs):
 
 /** Returns whether a peer has sent the block that our own history names. */
 async function fetchBlock(
-  { store, rules, network }: RepairParts,
+  { store, rules, network }: RepairDeps,
   height: number,
   epoch: number,
   signal: AbortSignal,

@@ -49,7 +49,7 @@ export type Driver = {
   readonly failed: Promise<never>;
 };
 
-export type DriverParts = {
+export type DriverDeps = {
   readonly store: Store;
   readonly keeper: StoreTracker;
   readonly clock: Clock;
@@ -58,7 +58,7 @@ export type DriverParts = {
 };
 
 /** Starts the main loop with a booted replica. */
-export function drive(booted: Stepped, { store, keeper, clock, perform }: DriverParts): Driver {
+export function drive(booted: Stepped, { store, keeper, clock, perform }: DriverDeps): Driver {
   let state = booted.state;
   const queue: DriverInput[] = [];
   const heard = heardCount();

@@ -11,7 +11,7 @@ import {
   type SignedNonce,
 } from '../../../protocol/receipt/state/expiry-proof.ts';
 import { readHistory } from '../storage/chain/history.ts';
-import { type StateProofParts, stateProofOf } from './receipts.ts';
+import { type StateProofDeps, stateProofOf } from './receipts.ts';
 
 /**
  * One state per second of chain time is kept, for twice the longest pause of a client at an overloaded
@@ -53,16 +53,16 @@ export function keepSecondEnds(
 export async function expiryProofOf(
   signed: SignedNonce,
   ends: readonly SecondEnd[],
-  parts: StateProofParts,
+  deps: StateProofDeps,
 ): Promise<ExpiryAnswer> {
-  const { height, timeMs } = parts.chain.header;
-  if (secondOf(timeMs) <= secondOf(signed.latestMs) || isClosed(parts.chain)) return 'not-reached';
+  const { height, timeMs } = deps.chain.header;
+  if (secondOf(timeMs) <= secondOf(signed.latestMs) || isClosed(deps.chain)) return 'not-reached';
   const end = ends.find((one) => decides(one, signed.latestMs));
   if (end === undefined) return 'not-kept';
   const below = end.next.height < height ? [end.next.height] : [];
-  const proofs = historyProofs(await readHistory(parts.store, height, below), height, below);
+  const proofs = historyProofs(await readHistory(deps.store, height, below), height, below);
   return issueExpiryProof(signed, end, {
-    anchor: await stateProofOf(stateKeys.epoch(), parts),
+    anchor: await stateProofOf(stateKeys.epoch(), deps),
     nextProof: proofs?.get(end.next.height) ?? [],
   });
 }

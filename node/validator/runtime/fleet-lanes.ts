@@ -14,7 +14,7 @@ import { runInSlices } from '../../base/async.ts';
 import type { Executor, SubtaskOutcome } from '../../base/interfaces.ts';
 import type { Fleet, Testimony } from '../fleet/fleet.ts';
 import { runLane } from './lanes/execute.ts';
-import { type FleetLanes, fetch, laneParts, type Parts, tell } from './resources.ts';
+import { type FleetLanes, fetch, laneDeps, type NodeDeps, tell } from './resources.ts';
 import { observeEndedLanes } from './stats/lane-kinds.ts';
 
 /** Lanes whose workers are remembered until their job ends. */
@@ -31,12 +31,12 @@ type WorkedLane = {
   claim: LaneClaim | null;
 };
 
-export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
+export function fleetLanes(deps: NodeDeps, fleet: Fleet): FleetLanes {
   const lanes = new Map<string, WorkedLane>();
   const stopping = new AbortController();
   let inquiries = Promise.resolve();
   const failed = (reason: unknown): void => {
-    if (!stopping.signal.aborted) tell(parts, { kind: 'failed', reason, fatal: false });
+    if (!stopping.signal.aborted) tell(deps, { kind: 'failed', reason, fatal: false });
   };
   const compare = (ended: EndedJob): void => {
     for (const [key, lane] of lanes) {
@@ -45,11 +45,11 @@ export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
       const accepted = observeEndedLanes(ended)[lane.duty.lane]?.acceptedClaim ?? null;
       if (lane.claim === null || accepted === null || sameClaim(lane.claim, accepted)) continue;
       inquiries = inquiries
-        .then(() => inquire(parts, fleet, lane, accepted, stopping.signal))
+        .then(() => inquire(deps, fleet, lane, accepted, stopping.signal))
         .catch(failed);
     }
   };
-  parts.listeners.add((event) => {
+  deps.listeners.add((event) => {
     if (event.kind === 'final') event.ended.forEach(compare);
   });
   return {
@@ -62,9 +62,9 @@ export function fleetLanes(parts: Parts, fleet: Fleet): FleetLanes {
       const { executor, testimonies } = fleet.lane({
         nameAt: (at) => subtaskName(duty, duty.lane + at * duty.lanes),
         program: job.program,
-        windowMs: parts.rules.genesis.parameters.commitWindowMs + workMs,
+        windowMs: deps.rules.genesis.parameters.commitWindowMs + workMs,
       });
-      const local = laneParts(parts, duty);
+      const local = laneDeps(deps, duty);
       if (duty.task !== undefined) return local;
       lanes.set(duty.key, { duty, testimonies, claim: null });
       if (lanes.size > laneCountMax) lanes.delete(lanes.keys().next().value!);
@@ -89,15 +89,15 @@ function subtaskName({ job }: Duty, subtask: number): string {
 
 /** Reruns one subtask of each suspected worker on the seat itself. */
 async function inquire(
-  parts: Parts,
+  deps: NodeDeps,
   fleet: Fleet,
   { duty, testimonies }: WorkedLane,
   { laneRoot }: LaneClaim,
   signal: AbortSignal,
 ): Promise<void> {
   const cid = listCid(laneRoot);
-  await fetch(parts, cid, listBlobBytesMax, signal, { absentMsMax }).catch(() => undefined);
-  const bytes = await parts.blobs.read(cid);
+  await fetch(deps, cid, listBlobBytesMax, signal, { absentMsMax }).catch(() => undefined);
+  const bytes = await deps.blobs.read(cid);
   const leaves = bytes && (await runInSlices(readListStretches(cid, bytes), signal));
   const differs = ([at, { valueHash }]: readonly [number, Testimony]): boolean => {
     if (leaves === null || at >= leaves.count) return false;
@@ -110,21 +110,21 @@ async function inquire(
   const byWorker = new Map(suspects.map((suspect) => [suspect[1].worker, suspect]));
   const subtasks = laneSubtasks(duty.signed.job.subtasks, duty.lanes, duty.lane);
   for (const [at, testimony] of [...byWorker.values()].slice(0, suspectCountMax)) {
-    const own = await runAgain(parts, duty, subtasks[at]!, signal);
+    const own = await runAgain(deps, duty, subtasks[at]!, signal);
     if (own !== null) fleet.judge(testimony, own, subtaskName(duty, subtasks[at]!));
   }
 }
 
 /** The seat's own outcome for a subtask, using the same plan; null if the items are unavailable. */
 async function runAgain(
-  parts: Parts,
+  deps: NodeDeps,
   duty: Duty,
   subtask: number,
   signal: AbortSignal,
 ): Promise<SubtaskOutcome | null> {
   // With as many lanes as subtasks, a lane is one subtask.
   const alone = { ...duty, lanes: duty.signed.job.subtasks, lane: subtask };
-  const local = laneParts(parts, alone);
+  const local = laneDeps(deps, alone);
   let outcome: SubtaskOutcome | null = null;
   const runSubtask: Executor['runSubtask'] = async (run, signal) => {
     outcome = await local.executor.runSubtask(run, signal);

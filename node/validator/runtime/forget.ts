@@ -24,7 +24,7 @@ import { nameText } from '../storage/blobs/blob-files.ts';
 import { firstUse } from '../storage/blobs/blob-uses.ts';
 import { readPlaces, readSignedJob } from '../storage/chain/jobs.ts';
 import { noteJob, type SweptJobs } from './job-data.ts';
-import { isJobActive, type Parts, tell } from './resources.ts';
+import { isJobActive, type NodeDeps, tell } from './resources.ts';
 
 /** Milliseconds: for a job to end here too, for a report, and for a peer's answer. A relay waits 20 s. */
 const limitsMs = { end: 4_000, report: 18_000, answer: 24_000 };
@@ -37,11 +37,11 @@ export class ForgetError extends ProtocolError<{ code: 'JOB_OTHER_SUBMITTER' }> 
 }
 
 /** Answers a peer. A validator signs its report, because it may pass through a relay. */
-export async function answerForget(parts: Parts, request: Uint8Array): Promise<Uint8Array> {
-  const report = await forgetHere(parts, await ownedJobs(parts, request));
-  const { keys } = parts.options;
+export async function answerForget(deps: NodeDeps, request: Uint8Array): Promise<Uint8Array> {
+  const report = await forgetHere(deps, await ownedJobs(deps, request));
+  const { keys } = deps.options;
   if (keys === null) return new Uint8Array();
-  return signReport(report, request, keys, parts.rules.network);
+  return signReport(report, request, keys, deps.rules.network);
 }
 
 /**
@@ -49,13 +49,13 @@ export async function answerForget(parts: Parts, request: Uint8Array): Promise<U
  * @throws ForgetError, CodecError
  */
 export async function forgetEverywhere(
-  parts: Parts,
+  deps: NodeDeps,
   request: Uint8Array,
   seats: readonly Seat[],
   others: readonly Seat[],
 ): Promise<ForgetView> {
-  const { network, options, rules } = parts;
-  const jobs = await ownedJobs(parts, request);
+  const { network, options, rules } = deps;
+  const jobs = await ownedJobs(deps, request);
   const reports = new Map<string | null, ForgetReport & { readonly signed: string | null }>();
   const signal = awakeTimeout(limitsMs.answer);
   const ask = async (peer: string): Promise<void> => {
@@ -64,7 +64,7 @@ export async function forgetEverywhere(
     if (report !== null) reports.set(report.key, report);
   };
   const [own] = await Promise.all([
-    forgetHere(parts, jobs),
+    forgetHere(deps, jobs),
     Promise.allSettled(network.peers().map(ask)),
   ]);
   const ownKey = options.keys && hex(options.keys.publicKey);
@@ -85,7 +85,7 @@ export async function forgetEverywhere(
 type OwnedJobs = { readonly known: readonly Uint8Array[]; readonly hasUnknown: boolean };
 
 /** The jobs of a request that this node knows. @throws ForgetError */
-async function ownedJobs({ store, rules }: Parts, bytes: Uint8Array): Promise<OwnedJobs> {
+async function ownedJobs({ store, rules }: NodeDeps, bytes: Uint8Array): Promise<OwnedJobs> {
   mark('W110');
   const request = forgetCodec.decode(bytes);
   if (
@@ -103,21 +103,21 @@ async function ownedJobs({ store, rules }: Parts, bytes: Uint8Array): Promise<Ow
 }
 
 /** The deletion continues if it takes longer than a request may. */
-async function forgetHere(parts: Parts, { known, hasUnknown }: OwnedJobs): Promise<ForgetReport> {
-  const work = forgetJobs(parts, known);
-  work.catch((reason: unknown) => tell(parts, { kind: 'failed', reason, fatal: false }));
+async function forgetHere(deps: NodeDeps, { known, hasUnknown }: OwnedJobs): Promise<ForgetReport> {
+  const work = forgetJobs(deps, known);
+  work.catch((reason: unknown) => tell(deps, { kind: 'failed', reason, fatal: false }));
   const report = await withTimeout(work, limitsMs.report, () => emptyReport('working'));
   // A node that has lost its database, but not its blobs, cannot tell whose they are.
   const mayHaveData =
     hasUnknown &&
-    (await firstUse(parts.store, 'earlier', new Uint8Array(digestBytes)))?.cids[0] !== undefined;
+    (await firstUse(deps.store, 'earlier', new Uint8Array(digestBytes)))?.cids[0] !== undefined;
   return mayHaveData ? { ...report, state: 'no-record' } : report;
 }
 
-async function forgetJobs(parts: Parts, jobs: readonly Uint8Array[]): Promise<ForgetReport> {
+async function forgetJobs(deps: NodeDeps, jobs: readonly Uint8Array[]): Promise<ForgetReport> {
   if (jobs.length === 0) return emptyReport('confirmed');
-  const { store, jobData } = parts;
-  const hasEnded = (id: Uint8Array): boolean => !isJobActive(parts, hex(id));
+  const { store, jobData } = deps;
+  const hasEnded = (id: Uint8Array): boolean => !isJobActive(deps, hex(id));
   await poll(() => jobs.every(hasEnded) || undefined, { intervalMs: 100, timeoutMs: limitsMs.end });
   const ended = jobs.filter(hasEnded);
   const programs = new Set<string | null>();
@@ -131,19 +131,19 @@ async function forgetJobs(parts: Parts, jobs: readonly Uint8Array[]): Promise<Fo
     if (job !== undefined) await noteJob(jobData, id, job, await readPlaces(store, id));
     await jobData.note({ kind: 'forgotten', id }, []);
   }
-  if (isNew) parts.fleet?.clearCaches();
+  if (isNew) deps.fleet?.clearCaches();
   const swept = await jobData.sweepFor(ended.map(hex));
   if (swept === null) return emptyReport('working');
-  const counts = countKept(parts, swept, programs);
+  const counts = countKept(deps, swept, programs);
   if (ended.length < jobs.length) return { ...counts, state: 'job-open' };
   return {
     ...counts,
-    state: (await parts.fleet?.areCachesClear()) === false ? 'workers' : 'confirmed',
+    state: (await deps.fleet?.areCachesClear()) === false ? 'workers' : 'confirmed',
   };
 }
 
 function countKept(
-  { blobs }: Parts,
+  { blobs }: NodeDeps,
   { before, kept }: SweptJobs,
   programs: ReadonlySet<string | null>,
 ): Omit<ForgetReport, 'state'> {

@@ -17,7 +17,7 @@ export type HaltWatch = {
   readonly blockingSeats: () => readonly number[] | null;
 };
 
-export type HaltWatchParts = {
+export type HaltWatchDeps = {
   readonly network: Pick<Network, 'peers' | 'request'>;
   readonly driver: Pick<Driver, 'state' | 'whenWritten'>;
   /** Signs only reports; null for an observer. */
@@ -33,12 +33,7 @@ export type RunningHaltWatch = HaltWatch & {
 };
 
 /** @see spec/protocol/halt.md Y56 */
-export function watchHalt({
-  network,
-  driver,
-  keys,
-  isRestoring,
-}: HaltWatchParts): RunningHaltWatch {
+export function watchHalt({ network, driver, keys, isRestoring }: HaltWatchDeps): RunningHaltWatch {
   let found: { readonly height: number; readonly seats: readonly number[] } | null = null;
   const reports: HaltWatch['reports'] = () => collectReports(network, driver.state().rules.ledger);
   return {

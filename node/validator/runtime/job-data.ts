@@ -23,11 +23,11 @@ import { type BlobUser, firstUse, useChanges, useCidCountMax } from '../storage/
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import {
   blobsOfJobs,
+  type SweepDeps,
   type SweepOutcome,
-  type SweepParts,
   sweepBlobs,
 } from '../storage/blobs/sweep.ts';
-import type { LaneParts } from './lanes/execute.ts';
+import type { LaneDeps } from './lanes/execute.ts';
 
 /** The pause between sweeps is a share of the retention time, within these limits. */
 const pause = { share: 1 / 24, msMin: 1_000, msMax: 3_600_000 };
@@ -53,7 +53,7 @@ export type JobData = {
   readonly stop: () => Promise<void>;
 };
 
-export type SweepHost = Pick<SweepParts, 'keepMs' | 'isOpen' | 'release'> & {
+export type SweepHost = Pick<SweepDeps, 'keepMs' | 'isOpen' | 'release'> & {
   readonly expired: () => void;
   readonly failed: (reason: unknown) => void;
 };
@@ -200,7 +200,7 @@ export function endedUseChanges(
 }
 
 /** Wraps the parts of a lane, so that it cannot fetch or store a blob without a record. */
-export function withRecordedUses(lane: LaneParts, data: JobData, user: BlobUser): LaneParts {
+export function withRecordedUses(lane: LaneDeps, data: JobData, user: BlobUser): LaneDeps {
   const putAs: Blobs['putAs'] = async (cid, ...rest) => {
     await data.note(user, [cid]);
     await lane.blobs.putAs(cid, ...rest);

@@ -85,10 +85,10 @@ import type { AnwansiNode } from './node-interface.ts';
 import { servedBlobs } from './outputs.ts';
 import { finalStateProof, nodeApi } from './queries.ts';
 import {
-  laneParts,
+  laneDeps,
+  type NodeDeps,
   type NodeOptions,
-  openParts,
-  type Parts,
+  openDeps,
   storeDirectoryOf,
   sweepHost,
   tell,
@@ -123,85 +123,85 @@ class UnknownRulesError extends ProtocolError<{ code: 'NETWORK_RULES_UNKNOWN'; v
 /** Starts a node from its stored state. `stop` closes everything that was opened. */
 export async function startNode(options: NodeOptions): Promise<AnwansiNode> {
   await installHashes();
-  const parts = await openParts(options);
+  const deps = await openDeps(options);
   try {
-    return await startParts(parts);
+    return await startWith(deps);
   } catch (error) {
-    await parts.network.stop();
-    await parts.tables.stop();
-    await parts.tables.close();
-    await parts.store.close();
-    await parts.blobs.close();
+    await deps.network.stop();
+    await deps.tables.stop();
+    await deps.tables.close();
+    await deps.store.close();
+    await deps.blobs.close();
     throw error;
   }
 }
 
-async function startParts(parts: Parts): Promise<AnwansiNode> {
-  const { options, rules, store, blobs, network, pins } = parts;
+async function startWith(deps: NodeDeps): Promise<AnwansiNode> {
+  const { options, rules, store, blobs, network, pins } = deps;
   const genesis = genesisChain(rules);
-  const kept = await readStoredState(parts, genesis);
-  const fleet = options.fleet?.(parts);
-  parts.fleet = fleet;
+  const kept = await readStoredState(deps, genesis);
+  const fleet = options.fleet?.(deps);
+  deps.fleet = fleet;
   const duties = startDuties({
-    lane: (duty) => fleet?.lane(duty) ?? laneParts(parts, duty),
+    lane: (duty) => fleet?.lane(duty) ?? laneDeps(deps, duty),
     finished: (key, outcome) => {
       fleet?.finished(key, outcome);
       driver.take({ kind: 'executed', key, outcome });
     },
-    failed: (reason) => tell(parts, { kind: 'failed', reason, fatal: false }),
+    failed: (reason) => tell(deps, { kind: 'failed', reason, fatal: false }),
   });
   const asking = new Set<Promise<void>>();
   const track = (work: Promise<void>): void => {
     const tracked = work
-      .catch((reason: unknown) => tell(parts, { kind: 'failed', reason, fatal: false }))
+      .catch((reason: unknown) => tell(deps, { kind: 'failed', reason, fatal: false }))
       .finally(() => asking.delete(tracked));
     asking.add(tracked);
   };
   const ask: Ask = (question) =>
-    track(request(parts, final, question).then((answer) => void driver.take(answer)));
+    track(request(deps, final, question).then((answer) => void driver.take(answer)));
   let final = kept.final ?? genesis;
-  const submissions = await restoreParts(parts, final);
+  const submissions = await restoreStored(deps, final);
   const certified = kept.finalCertificate?.block ?? null;
   if (kept.final !== null && certified !== null && sameBytes(certified, kept.final.hash))
-    parts.stored = { chain: kept.final, certificate: kept.finalCertificate! };
-  const booted = bootKept(parts, kept);
+    deps.stored = { chain: kept.final, certificate: kept.finalCertificate! };
+  const booted = bootKept(deps, kept);
   let epoch = booted.state.rules.ledger;
-  parts.clocks = seatClocks(booted.state);
+  deps.clocks = seatClocks(booted.state);
   const judge = judging(() => judgeRules(driver.state()));
   const implied = impliedCertificates();
   const driver: Driver = drive(booted, {
     store,
     keeper: createKeeper(kept.final, genesis, (before, effect) => [
-      ...derive(parts, before, effect),
+      ...derive(deps, before, effect),
       ...implied(effect),
     ]),
     clock: systemClock(),
     perform: (effect) => {
       if (effect.kind === 'send') router.send(effect);
-      else perform(parts, duties, ask, effect);
+      else perform(deps, duties, ask, effect);
       // Once our own certificate is sent, that of another seat need not be relayed.
       if (effect.kind === 'publish' && effect.topic === 'votes') judge.sent(effect.bytes);
       if (effect.kind === 'notice' && effect.notice.kind === 'rules-unknown')
         halt(new UnknownRulesError(effect.notice.version));
       if (effect.kind !== 'finalize') return;
       const { ledger } = driver.state().rules;
-      if (ledger.epoch !== epoch.epoch) renumber(parts, epoch.seats, driver.state());
+      if (ledger.epoch !== epoch.epoch) renumber(deps, epoch.seats, driver.state());
       epoch = ledger;
       const before = final;
       final = effect.chain;
       if (effect.overrun.length === 0)
-        parts.stored = { chain: effect.chain, certificate: effect.certificate };
-      followFinal(parts, driver, before, effect, track);
+        deps.stored = { chain: effect.chain, certificate: effect.certificate };
+      followFinal(deps, driver, before, effect, track);
     },
   });
-  const listener = gossipListener(parts, driver, judge, track);
+  const listener = gossipListener(deps, driver, judge, track);
   const router = seatRouter(network, () => driver.state().rules, listener);
   const reviewConnections = seatConnections(
-    (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs),
+    (waitMs) => deps.peerSeats(knownSeats(driver.state()), waitMs),
     (key, isOpen) => driver.take({ kind: 'connection', key, isOpen }),
   );
-  parts.tables.start(driver, (key) => finalStateProof(parts, driver, key));
-  const served = servedBlobs(parts);
+  deps.tables.start(driver, (key) => finalStateProof(deps, driver, key));
+  const served = servedBlobs(deps);
   const haltWatch = watchHalt({
     network,
     driver,
@@ -209,11 +209,11 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
     isRestoring: options.restoringKeys != null,
   });
   const halt = (reason: unknown): void => {
-    if (parts.failure !== null) return;
-    parts.failure = { reason };
+    if (deps.failure !== null) return;
+    deps.failure = { reason };
     void driver.stop();
     void network.stop();
-    tell(parts, { kind: 'failed', reason, fatal: true });
+    tell(deps, { kind: 'failed', reason, fatal: true });
   };
   // A node whose store has failed must stop, because it can no longer persist what it sends.
   driver.failed.catch(halt);
@@ -226,59 +226,59 @@ async function startParts(parts: Parts): Promise<AnwansiNode> {
           return driver.whenWritten((state) =>
             answerSync(state, store, body, network.line?.(from)?.bytesPerMs()),
           );
-        if (protocol === 'snapshot') return parts.history.answerSnapshot(body);
-        if (protocol === 'forget') return answerForget(parts, body);
+        if (protocol === 'snapshot') return deps.history.answerSnapshot(body);
+        if (protocol === 'forget') return answerForget(deps, body);
         if (protocol === 'attest')
-          return seatPeers(parts, driver).then(
-            (seats) => parts.attester?.answer(body, seats.get(from) ?? null) ?? new Uint8Array(),
+          return seatPeers(deps, driver).then(
+            (seats) => deps.attester?.answer(body, seats.get(from) ?? null) ?? new Uint8Array(),
           );
-        if (protocol === 'places') return parts.places.answer(body);
+        if (protocol === 'places') return deps.places.answer(body);
         if (isReportRequest(body)) return haltWatch.answer(body);
-        return isTableRequest(body) ? parts.tables.answer(body) : answerBlob(served, body);
+        return isTableRequest(body) ? deps.tables.answer(body) : answerBlob(served, body);
       },
-      seatPeers: () => seatPeers(parts, driver),
+      seatPeers: () => seatPeers(deps, driver),
       reviewPeers: () => track(reviewConnections()),
     });
     // Fail the start if the first writes cannot be persisted, and report that error first.
-    resumeSubmissions(parts, driver, submissions);
+    resumeSubmissions(deps, driver, submissions);
     await Promise.race([driver.failed, driver.whenWritten(() => undefined)]);
   } catch (error) {
     await driver.stop();
     await duties.stop();
     throw error;
   }
-  if (parts.history.catchUp !== null) track(parts.history.catchUp.start(() => final.header));
-  parts.damage.start(() => ({ first: parts.history.start(), final: final.header }));
-  parts.jobData.start();
+  if (deps.history.catchUp !== null) track(deps.history.catchUp.start(() => final.header));
+  deps.damage.start(() => ({ first: deps.history.start(), final: final.header }));
+  deps.jobData.start();
   const reviews = setInterval(router.review, routeReviewMs).unref();
   const haltChecks = setInterval(() => track(haltWatch.check(Date.now())), haltCheckMs).unref();
-  const node = nodeApi(parts, driver, haltWatch, async () => {
+  const node = nodeApi(deps, driver, haltWatch, async () => {
     clearInterval(reviews);
     clearInterval(haltChecks);
-    await parts.attester?.stop();
-    await parts.history.stop();
-    await parts.damage.stop();
+    await deps.attester?.stop();
+    await deps.history.stop();
+    await deps.damage.stop();
     await driver.stop();
     await duties.stop();
     await fleet?.stop();
-    await parts.programs.stop();
-    await parts.batches.stop();
-    await parts.tables.stop();
+    await deps.programs.stop();
+    await deps.batches.stop();
+    await deps.tables.stop();
     await network.stop();
-    await parts.tables.close();
+    await deps.tables.close();
     await Promise.all(asking);
-    await parts.jobData.stop();
+    await deps.jobData.stop();
     await pins.settled();
     await store.close();
     await blobs.close();
   });
-  parts.attester = options.attest?.start(parts, node);
+  deps.attester = options.attest?.start(deps, node);
   return node;
 }
 
 /** Asks peers. A request for final blocks means that we are behind, so a snapshot may be faster. */
 async function request(
-  { network, history }: Parts,
+  { network, history }: NodeDeps,
   final: ChainState,
   question: RequestEffect,
 ): Promise<DriverInput> {
@@ -288,15 +288,15 @@ async function request(
 }
 
 /** Reads what the store holds, and refuses a store that belongs to another seat. */
-async function readStoredState(parts: Parts, genesis: ChainState): Promise<Kept> {
-  const { options, rules, store } = parts;
+async function readStoredState(deps: NodeDeps, genesis: ChainState): Promise<Kept> {
+  const { options, rules, store } = deps;
   const { seat, keys } = options;
   const directory = storeDirectoryOf(options.directory);
   // With epochs, a seat's number can change, so the store is checked against its key instead.
   const expected = hasEpochs(rules) ? undefined : seat;
   const noteKey = (key: Uint8Array): void => {
-    parts.machines.noteKey(key);
-    parts.tables.noteKey(key);
+    deps.machines.noteKey(key);
+    deps.tables.noteKey(key);
   };
   const installed = await installStaged(store, rules, options.snapshots?.takeDownloaded() ?? null);
   const kept = await readKept(store, directory, expected, noteKey, installed);
@@ -306,24 +306,24 @@ async function readStoredState(parts: Parts, genesis: ChainState): Promise<Kept>
 }
 
 /** Brings the parts up to the stored final chain. Returns the submissions that may still be pending. */
-async function restoreParts(parts: Parts, final: ChainState): Promise<readonly Submission[]> {
-  const { store, blobs, pins } = parts;
+async function restoreStored(deps: NodeDeps, final: ChainState): Promise<readonly Submission[]> {
+  const { store, blobs, pins } = deps;
   const submissions = await readSubmissionsSince(
     store,
     final.header.timeMs - jobLifeMsMax - clockSkewMs,
   );
-  parts.options.onFinal?.(final);
+  deps.options.onFinal?.(final);
   await pins.restore(store, submissions, final);
-  parts.openJobs = openJobs(final);
-  await parts.journals.remove((job) => !parts.openJobs.has(job));
-  await parts.outputs.prune();
-  if (hasMachines(parts, final)) await parts.machines.restore(store, final);
-  parts.tables.restore(final);
-  await parts.dissent.restore(store, final);
-  await parts.adminLog.restore(final.header.height);
-  await parts.history.restore(final);
+  deps.openJobs = openJobs(final);
+  await deps.journals.remove((job) => !deps.openJobs.has(job));
+  await deps.outputs.prune();
+  if (hasMachines(deps, final)) await deps.machines.restore(store, final);
+  deps.tables.restore(final);
+  await deps.dissent.restore(store, final);
+  await deps.adminLog.restore(final.header.height);
+  await deps.history.restore(final);
   await blobs.trim();
-  await parts.jobData.restore(sweepHost(parts));
+  await deps.jobData.restore(sweepHost(deps));
   return submissions;
 }
 
@@ -332,48 +332,48 @@ async function restoreParts(parts: Parts, final: ChainState): Promise<readonly S
  * @param track - Takes background work that `stop` must wait for.
  */
 function followFinal(
-  parts: Parts,
+  deps: NodeDeps,
   driver: Driver,
   before: ChainState,
   effect: Finalize,
   track: (work: Promise<void>) => void,
 ): void {
-  const { store, pins } = parts;
+  const { store, pins } = deps;
   const final = effect.chain;
   const { ledger } = driver.state().rules;
-  parts.transactions.follow(effect.blocks, final, effect.charges);
-  keepSecondEnds(parts.secondEnds, [before, ...(effect.chains ?? [])], performance.now());
-  announcePending(parts, driver, final);
-  parts.options.onFinal?.(final);
-  parts.openJobs = openJobs(final);
+  deps.transactions.follow(effect.blocks, final, effect.charges);
+  keepSecondEnds(deps.secondEnds, [before, ...(effect.chains ?? [])], performance.now());
+  announcePending(deps, driver, final);
+  deps.options.onFinal?.(final);
+  deps.openJobs = openJobs(final);
   pins.follow(final);
   if (effect.ended.length > 0) {
     const ended = new Set(effect.ended.map(({ id }) => hex(id)));
-    track(parts.journals.remove((job) => ended.has(job)));
+    track(deps.journals.remove((job) => ended.has(job)));
     const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
-    track(parts.outputs.prune(lost.map(({ id }) => hex(id))));
+    track(deps.outputs.prune(lost.map(({ id }) => hex(id))));
   }
-  parts.tables.follow({ chain: final, rules: ledger });
-  if (hasMachines(parts, final)) {
-    parts.machines.follow(final);
-    parts.programs.fetchMissing();
+  deps.tables.follow({ chain: final, rules: ledger });
+  if (hasMachines(deps, final)) {
+    deps.machines.follow(final);
+    deps.programs.fetchMissing();
   }
   if (Math.floor(final.header.height / pruneStep) > Math.floor(before.header.height / pruneStep))
     track(
       prune(store, final).then(() => pruneGroupJobs(store, { ...final.header, map: final.map })),
     );
-  track(parts.history.follow(final));
-  tell(parts, { kind: 'final', chain: final, ended: effect.ended, events: effect.events });
+  track(deps.history.follow(final));
+  tell(deps, { kind: 'final', chain: final, ended: effect.ended, events: effect.events });
 }
 
 /** The peers that have proved a seat, each with the seat's key. Does not wait for any peer. */
-function seatPeers(parts: Parts, driver: Driver): Promise<ReadonlyMap<string, string>> {
-  return parts.peerSeats(knownSeats(driver.state()), 0);
+function seatPeers(deps: NodeDeps, driver: Driver): Promise<ReadonlyMap<string, string>> {
+  return deps.peerSeats(knownSeats(driver.state()), 0);
 }
 
 /** Validates and takes in the messages of peers, whether gossiped or directed. */
 function gossipListener(
-  parts: Parts,
+  deps: NodeDeps,
   driver: Driver,
   judge: GossipValidator,
   track: (work: Promise<void>) => void,
@@ -382,25 +382,25 @@ function gossipListener(
     judge,
     driver.state,
     () => performance.now(),
-    gossipInputs(parts, driver),
+    gossipInputs(deps, driver),
     awakeMs,
   );
   return {
-    judge: withoutGuestJobs(byChain, (peer) => parts.network.isGuest?.(peer) ?? false),
+    judge: withoutGuestJobs(byChain, (peer) => deps.network.isGuest?.(peer) ?? false),
     heard: (topic, bytes, from, sentMs) => {
-      const vote = hear(parts, driver, { topic, bytes, from, sentMs });
+      const vote = hear(deps, driver, { topic, bytes, from, sentMs });
       if (vote !== null && vote.seat === driver.state().rules.seat)
-        track(noteUnknownVote(parts, driver.state(), vote));
+        track(noteUnknownVote(deps, driver.state(), vote));
     },
   };
 }
 
-function gossipInputs(parts: Parts, driver: Driver): GossipInputs {
-  const { batches, network } = parts;
+function gossipInputs(deps: NodeDeps, driver: Driver): GossipInputs {
+  const { batches, network } = deps;
   return {
     lacks: batches.lacks,
     bring: async (signed, peer) => {
-      const seats = await seatPeers(parts, driver).catch(() => null);
+      const seats = await seatPeers(deps, driver).catch(() => null);
       return batches.bring(signed, { peer, isSeat: seats?.has(peer) === true });
     },
     arrived: (bytes, from) => {
@@ -411,7 +411,7 @@ function gossipInputs(parts: Parts, driver: Driver): GossipInputs {
 }
 
 /** Checked per block, because a rules change can enable machines on an existing network. */
-function hasMachines({ rules }: Parts, { header }: ChainState): boolean {
+function hasMachines({ rules }: NodeDeps, { header }: ChainState): boolean {
   return featuresOf(versionAt(header, rules.genesis)).machines;
 }
 
@@ -419,7 +419,7 @@ function hasMachines({ rules }: Parts, { header }: ChainState): boolean {
  * Boots the replica.
  * @throws StorageError STORE_CORRUPT if the stored data makes it unsafe to sign anything
  */
-function bootKept({ options, rules: ledger }: Parts, kept: Kept): Stepped {
+function bootKept({ options, rules: ledger }: NodeDeps, kept: Kept): Stepped {
   const { seat, keys } = options;
   try {
     return boot({ ledger, seat, keys, ...intervals }, kept, Date.now());
@@ -435,11 +435,11 @@ type Ask = (question: Extract<Effect, { kind: 'request' }>) => void;
 
 /** The derived data to store with a new final chain: job and machine indexes, dissent, our duties. */
 function derive(
-  parts: Parts,
+  deps: NodeDeps,
   before: ChainState,
   { blocks, chain, chains = [], ended, charges, events = [] }: Finalize,
 ): readonly StoreChange[] {
-  const { rules, options } = parts;
+  const { rules, options } = deps;
   const { seat, keys } = options;
   const lists = [
     ...orderedChanges(blocks),
@@ -447,16 +447,16 @@ function derive(
     ...transactionChanges(blocks, charges),
     ...endedChanges(ended),
     ...endedUseChanges(ended, Date.now()),
-    ...events.flatMap((some, index) => parts.adminLog.changes(blocks[index]!.header, some)),
-    ...(hasMachines(parts, chain) ? parts.machines.changes(before, chain) : []),
+    ...events.flatMap((some, index) => deps.adminLog.changes(blocks[index]!.header, some)),
+    ...(hasMachines(deps, chain) ? deps.machines.changes(before, chain) : []),
   ];
   const stretch = { before, ended, chain };
   try {
     lists.push(...(options.attest?.changes([before, ...chains]) ?? []));
     lists.push(...chains.flatMap((one, index) => tableJobChanges(one, events[index] ?? [])));
-    parts.transitionCosts.follow(events.flat(), ended);
-    parts.turns.count(stretch);
-    lists.push(...parts.dissent.count(stretch, blocks));
+    deps.transitionCosts.follow(events.flat(), ended);
+    deps.turns.count(stretch);
+    lists.push(...deps.dissent.count(stretch, blocks));
     if (!hasEpochs(rules))
       return seat === null ? lists : [...lists, ...dutyChanges(stretch, rules, seat)];
     const cursor = new StateCursor(chain.map);
@@ -468,14 +468,14 @@ function derive(
     return [...lists, ...rows];
   } catch (reason) {
     // This history is only informational, so a bug in it must not keep a block from becoming final.
-    tell(parts, { kind: 'failed', reason, fatal: false });
+    tell(deps, { kind: 'failed', reason, fatal: false });
     return lists;
   }
 }
 
 /** Announces jobs that were submitted here before the restart and can still be ordered. */
 function resumeSubmissions(
-  { pending }: Parts,
+  { pending }: NodeDeps,
   driver: Driver,
   submissions: readonly Submission[],
 ): void {
@@ -491,7 +491,7 @@ function resumeSubmissions(
 }
 
 /** Resubmits jobs that a full pool refused, and drops jobs that are ordered or expired. */
-function announcePending({ pending }: Parts, driver: Driver, { header, map }: ChainState): void {
+function announcePending({ pending }: NodeDeps, driver: Driver, { header, map }: ChainState): void {
   if (pending.size === 0) return;
   const cursor = new StateCursor(map);
   const pooled = driver.state().pool.jobs;
@@ -512,19 +512,19 @@ type Heard = {
 };
 
 /** Remaps per-seat data to the seat numbers of a new epoch. */
-function renumber(parts: Parts, before: readonly Seat[], state: ReplicaState): void {
+function renumber(deps: NodeDeps, before: readonly Seat[], state: ReplicaState): void {
   const { seats } = state.rules.ledger;
   const heard = new Map<string, number>();
-  for (const [seat, at] of parts.lastHeard)
+  for (const [seat, at] of deps.lastHeard)
     if (before[seat] !== undefined) heard.set(hex(before[seat].publicKey), at);
-  parts.lastHeard = new Map(
+  deps.lastHeard = new Map(
     seats.flatMap(({ publicKey }, seat) => {
       const at = heard.get(hex(publicKey));
       return at === undefined ? [] : [[seat, at] as const];
     }),
   );
   // Clock offsets are measured again from the next votes.
-  parts.clocks = seatClocks(state);
+  deps.clocks = seatClocks(state);
 }
 
 function seatClocks(state: ReplicaState): SeatClocks {
@@ -533,19 +533,19 @@ function seatClocks(state: ReplicaState): SeatClocks {
 }
 
 /** Passes a message to the replica. Returns its vote of the current epoch: of a certificate, our own. */
-function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Heard): Vote | null {
+function hear(deps: NodeDeps, driver: Driver, { topic, bytes, from, sentMs }: Heard): Vote | null {
   const message = readGossip(topic, bytes);
   const isVote = message?.topic === 'votes' && message.ballot.kind === 'vote';
   // Seat numbers differ between epochs.
   const isCurrentEpoch = isVote && message.ballot.vote.epoch === driver.state().rules.ledger.epoch;
   const vote = isCurrentEpoch ? message.ballot.vote : null;
   if (vote !== null) {
-    parts.lastHeard.set(vote.seat, Date.now());
-    if (sentMs !== undefined) parts.clocks.note(vote, sentMs);
+    deps.lastHeard.set(vote.seat, Date.now());
+    if (sentMs !== undefined) deps.clocks.note(vote, sentMs);
   }
   if (message?.topic === 'jobs' && message.item.kind === 'job')
-    parts.learnOrigin(jobId(message.item.signed.job), from);
-  const certified = message && noteActivity(parts, driver.state(), message, Date.now());
+    deps.learnOrigin(jobId(message.item.signed.job), from);
+  const certified = message && noteActivity(deps, driver.state(), message, Date.now());
   driver.take({ kind: 'heard', topic, bytes, from });
   return vote ?? certified;
 }
@@ -555,18 +555,18 @@ function hear(parts: Parts, driver: Driver, { topic, bytes, from, sentMs }: Hear
  * another machine. The node keeps running: after a disk loss, any peer could replay such votes
  * indefinitely.
  */
-async function noteUnknownVote(parts: Parts, state: ReplicaState, vote: Vote): Promise<void> {
+async function noteUnknownVote(deps: NodeDeps, state: ReplicaState, vote: Vote): Promise<void> {
   const { final, rules } = state;
   if (isFencedView(rules.fence, vote.view)) return;
   // Votes up to the final view may have been lost with a disk, and nobody votes in those views now.
-  if (vote.view <= final.header.view || (await hasVote(parts.store, vote))) return;
+  if (vote.view <= final.header.view || (await hasVote(deps.store, vote))) return;
   mark('B17');
-  parts.unknownVote = { view: vote.view, atMs: Date.now() };
+  deps.unknownVote = { view: vote.view, atMs: Date.now() };
 }
 
 /** Dispatches one effect that the driver does not handle itself. */
 function perform(
-  { network, options, tables, turns }: Parts,
+  { network, options, tables, turns }: NodeDeps,
   duties: Duties,
   ask: Ask,
   effect: Exclude<Effect, { kind: 'send' }>,

@@ -27,7 +27,7 @@ import type { Blobs } from '../storage/blobs/blobs.ts';
 import { type KeptOutputs, outputKey, outputTag } from '../storage/blobs/kept-outputs.ts';
 import { readEnded } from '../storage/chain/jobs.ts';
 
-type OutputParts = {
+type OutputDeps = {
   readonly outputs: KeptOutputs;
   readonly blobs: Blobs;
   readonly store: Store;
@@ -36,16 +36,16 @@ type OutputParts = {
 };
 
 /** The blob of a value, but only once its job is settled. Before that, another seat could copy it. */
-async function settledBlob(parts: OutputParts, key: Uint8Array): Promise<Uint8Array | null> {
-  const found = parts.outputs.find(key);
+async function settledBlob(deps: OutputDeps, key: Uint8Array): Promise<Uint8Array | null> {
+  const found = deps.outputs.find(key);
   if (found === null) return null;
-  const [job, { stored }] = [unhex(found.job)!, parts];
-  const end = await readEnded(parts.store, job);
+  const [job, { stored }] = [unhex(found.job)!, deps];
+  const end = await readEnded(deps.store, job);
   const record =
     end === null
       ? stored && new StateCursor(stored.chain.map).job(job)
       : recordCodec.decode(end.record);
-  return record?.state === 'settled' && (await parts.blobs.has(found.cid)) ? found.cid : null;
+  return record?.state === 'settled' && (await deps.blobs.has(found.cid)) ? found.cid : null;
 }
 
 /** A probe key that every node with support for kept outputs answers. */
@@ -56,14 +56,14 @@ const probeKey = outputKey(new Uint8Array(digestBytes), new Uint8Array(digestByt
  * reused to look up the blob of a value. Older nodes answer that they do not have it.
  * @see spec/protocol/outputs.md O6, O7
  */
-export function servedBlobs(parts: OutputParts): Blobs {
+export function servedBlobs(deps: OutputDeps): Blobs {
   const manifest: Blobs['manifest'] = async (cid) => {
-    if (!isCid(cid) || cidCodec(cid) !== rawCodec) return parts.blobs.manifest(cid);
+    if (!isCid(cid) || cidCodec(cid) !== rawCodec) return deps.blobs.manifest(cid);
     const isProbe = sameBytes(cidDigest(cid), probeKey);
     mark(isProbe ? 'O7' : 'O6');
-    return isProbe ? cid : settledBlob(parts, cidDigest(cid));
+    return isProbe ? cid : settledBlob(deps, cidDigest(cid));
   };
-  return { ...parts.blobs, manifest };
+  return { ...deps.blobs, manifest };
 }
 
 /** Milliseconds for which a peer may be silent when it is asked whether it has a value. */
@@ -99,10 +99,10 @@ type OutputClaim = {
 
 /** @param seatsOfPeers - The key of each peer that has proved to be a seat. */
 export function nodeOutputs(
-  parts: OutputParts,
+  deps: OutputDeps,
   seatsOfPeers: (waitMs: number) => Promise<ReadonlyMap<string, string>>,
 ): NodeOutputs {
-  const { network, blobs } = parts;
+  const { network, blobs } = deps;
   const failed = recent<boolean>(failedCountMax);
   const ask = (peer: string, key: Uint8Array, signal: AbortSignal) => {
     const body = blobRequestCodec.encode({ kind: 'manifest', cid: rawCid(key) });
@@ -135,7 +135,7 @@ export function nodeOutputs(
     }
   }
   const stored: NodeOutputs['stored'] = async (job, valueHash) => {
-    const cid = await settledBlob(parts, outputKey(job, valueHash));
+    const cid = await settledBlob(deps, outputKey(job, valueHash));
     const blob = cid && (await blobs.read(cid).catch(() => null));
     return blob?.subarray(outputTag.length) ?? null;
   };

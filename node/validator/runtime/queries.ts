@@ -36,7 +36,7 @@ import { jobLabels } from './job-label.ts';
 import type { AnwansiNode } from './node-interface.ts';
 import { nodeOutputs } from './outputs.ts';
 import { makeLaneProof, makeReceipt, stateProofOf } from './receipts.ts';
-import { fetch, type Parts, suite } from './resources.ts';
+import { fetch, type NodeDeps, suite } from './resources.ts';
 import { createLagMeter } from './stats/chain-lag.ts';
 import { dutyPageMax, readDuties } from './stats/duty-history.ts';
 import { dutySummary } from './stats/duty-summary.ts';
@@ -58,12 +58,12 @@ const storeMsMax = 5_000;
 
 /** Creates the public interface of a running node. */
 export function nodeApi(
-  parts: Parts,
+  deps: NodeDeps,
   driver: Driver,
   halt: HaltWatch,
   stop: () => Promise<void>,
 ): AnwansiNode {
-  const { blobs, store, listeners, options } = parts;
+  const { blobs, store, listeners, options } = deps;
   const { genesis } = options;
   const stopped = new AbortController();
   const seatNow = (): number | null => driver.state().rules.seat;
@@ -77,7 +77,7 @@ export function nodeApi(
   const onceStored = async <T>(read: () => Promise<T | null>): Promise<T | null> => {
     const found = await read();
     if (found !== null) return found;
-    await storedChain(parts, driver);
+    await storedChain(deps, driver);
     return read();
   };
   return {
@@ -85,44 +85,44 @@ export function nodeApi(
       return driver.state().rules.ledger;
     },
     get attester() {
-      return parts.attester;
+      return deps.attester;
     },
     blobs,
     get seat() {
       return seatNow();
     },
     startedAt: Date.now(),
-    failure: () => parts.failure,
+    failure: () => deps.failure,
     state: driver.state,
-    history: parts.history,
+    history: deps.history,
     isRestoring: options.restoringKeys != null,
     halt,
-    damage: () => ({ ...parts.damage.counts(), pages: parts.tables.queries.health().damaged }),
-    ...jobAnswers(parts, driver),
+    damage: () => ({ ...deps.damage.counts(), pages: deps.tables.queries.health().damaged }),
+    ...jobAnswers(deps, driver),
     storeRefusal: (urls, submitter) => {
       const selected = urls.map((url) => selectStore(options.stores ?? [], url, submitter));
       return selected.find((one) => one instanceof StoreError)?.message ?? null;
     },
-    noteUse: parts.jobData.note,
+    noteUse: deps.jobData.note,
     forget: (request) =>
       forgetEverywhere(
-        parts,
+        deps,
         request,
         driver.state().rules.ledger.seats,
         knownSeats(driver.state()),
       ),
     isForgotten: async (job) => (await firstUse(store, 'forgotten', job)) !== null,
-    storeFailures: parts.places.failures,
-    storeTrouble: parts.places.lastTrouble,
-    dissent: (program) => parts.dissent.view(driver.state().rules.ledger.seats, program),
-    turns: () => parts.turns.view(driver.state().rules.ledger.seats),
-    machines: parts.machines,
-    adminChanges: parts.adminLog.read,
-    transitionCost: parts.transitionCosts.of,
-    tables: parts.tables.queries,
-    outputs: nodeOutputs(parts, (waitMs) => parts.peerSeats(knownSeats(driver.state()), waitMs)),
-    ...transactionAnswers(parts.transactions, driver, parts.batches.lacks),
-    fetchInputs: (signed) => parts.batches.bring(signed, null),
+    storeFailures: deps.places.failures,
+    storeTrouble: deps.places.lastTrouble,
+    dissent: (program) => deps.dissent.view(driver.state().rules.ledger.seats, program),
+    turns: () => deps.turns.view(driver.state().rules.ledger.seats),
+    machines: deps.machines,
+    adminChanges: deps.adminLog.read,
+    transitionCost: deps.transitionCosts.of,
+    tables: deps.tables.queries,
+    outputs: nodeOutputs(deps, (waitMs) => deps.peerSeats(knownSeats(driver.state()), waitMs)),
+    ...transactionAnswers(deps.transactions, driver, deps.batches.lacks),
+    fetchInputs: (signed) => deps.batches.bring(signed, null),
     label: jobLabels(store, blobs),
     block: async (height) => {
       const block = await onceStored(() => readBlock(store, height));
@@ -132,35 +132,35 @@ export function nodeApi(
     indexedTransaction: (id) => readTransaction(store, id),
     completeId: (...request) => completeId(store, ...request),
     fetch: (cid, bytesMax, signal, stalledMsMax) =>
-      fetch(parts, cid, bytesMax, AbortSignal.any([signal, stopped.signal]), { stalledMsMax }),
-    uplink: uplinkMeter(parts.network, () =>
-      parts.peerSeats(knownSeats(driver.state()), introductionMs),
+      fetch(deps, cid, bytesMax, AbortSignal.any([signal, stopped.signal]), { stalledMsMax }),
+    uplink: uplinkMeter(deps.network, () =>
+      deps.peerSeats(knownSeats(driver.state()), introductionMs),
     ),
     seatsHeardSince: (ms) => {
       const seat = seatNow();
       const seats = new Set(seat === null ? [] : [seat]);
-      for (const [heard, at] of parts.lastHeard) if (at >= ms) seats.add(heard);
+      for (const [heard, at] of deps.lastHeard) if (at >= ms) seats.add(heard);
       return seats;
     },
     chainLag: meter.lag,
-    clocksAhead: () => parts.clocks.ahead(),
-    unknownVote: () => parts.unknownVote,
+    clocksAhead: () => deps.clocks.ahead(),
+    unknownVote: () => deps.unknownVote,
     receipt: async (job) => {
-      const stored = await certifiedChain(parts, driver);
+      const stored = await certifiedChain(deps, driver);
       const { signal } = stopped;
       const bring = (cid: Uint8Array, bytesMax: number): Promise<void> =>
-        fetch(parts, cid, bytesMax, signal, { stalledMsMax: receiptStalledMsMax });
+        fetch(deps, cid, bytesMax, signal, { stalledMsMax: receiptStalledMsMax });
       return makeReceipt(job, { genesis, store, blobs, ...stored, fetch: bring });
     },
     laneProof: async (job) =>
-      makeLaneProof(job, { genesis, store, ...(await certifiedChain(parts, driver)) }),
+      makeLaneProof(job, { genesis, store, ...(await certifiedChain(deps, driver)) }),
     tableJob: (id) => readTableJob(store, id),
     tableJobs: (table, span) => listTableJobs(store, table, span),
-    stateProof: (key) => finalStateProof(parts, driver, key),
+    stateProof: (key) => finalStateProof(deps, driver, key),
     expiryProof: async (signed) =>
-      parts.stored === null
+      deps.stored === null
         ? 'not-reached'
-        : expiryProofOf(signed, parts.secondEnds, { genesis, store, ...parts.stored }),
+        : expiryProofOf(signed, deps.secondEnds, { genesis, store, ...deps.stored }),
     duties: (cursor, limit) => readDuties(store, cursor, limit),
     dutySummary: async () => {
       const { ids } = await readJobs(store, null, summedJobCount);
@@ -191,15 +191,15 @@ export function nodeApi(
 }
 
 export async function finalStateProof(
-  parts: Parts,
+  deps: NodeDeps,
   driver: Driver,
   key: Uint8Array,
 ): Promise<Uint8Array> {
-  const stored = await storedChain(parts, driver);
+  const stored = await storedChain(deps, driver);
   const { chain, certificate } = stored ?? { chain: driver.state().final, certificate: null };
   return stateProofOf(key, {
-    genesis: parts.rules.genesis,
-    store: parts.store,
+    genesis: deps.rules.genesis,
+    store: deps.store,
     chain,
     certificate,
   });
@@ -209,22 +209,25 @@ export async function finalStateProof(
  * The final chain, once all of it is on disk. The replica can briefly be ahead, and proofs are read from
  * the disk.
  */
-async function storedChain(parts: Parts, driver: Driver): Promise<Parts['stored']> {
+async function storedChain(deps: NodeDeps, driver: Driver): Promise<NodeDeps['stored']> {
   const { height } = driver.state().final.header;
-  const isStored = (): boolean => (parts.stored?.chain.header.height ?? 0) >= height;
-  if (isStored()) return parts.stored;
+  const isStored = (): boolean => (deps.stored?.chain.header.height ?? 0) >= height;
+  if (isStored()) return deps.stored;
   const { promise, resolve } = Promise.withResolvers<void>();
   const look = (): void => {
     if (isStored()) resolve();
   };
-  parts.listeners.add(look);
+  deps.listeners.add(look);
   await withTimeout(promise, storeMsMax, () => {});
-  parts.listeners.delete(look);
-  return parts.stored;
+  deps.listeners.delete(look);
+  return deps.stored;
 }
 
-async function certifiedChain(parts: Parts, driver: Driver): Promise<NonNullable<Parts['stored']>> {
-  const stored = await storedChain(parts, driver);
+async function certifiedChain(
+  deps: NodeDeps,
+  driver: Driver,
+): Promise<NonNullable<NodeDeps['stored']>> {
+  const stored = await storedChain(deps, driver);
   if (stored === null)
     throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'a final block' });
   return stored;
@@ -236,7 +239,7 @@ type JobAnswers = Pick<
 >;
 
 function jobAnswers(
-  { network: peers, jobData, store, pending, pins }: Parts,
+  { network: peers, jobData, store, pending, pins }: NodeDeps,
   driver: Driver,
 ): JobAnswers {
   const isOrdered = (id: Uint8Array): boolean =>

@@ -43,7 +43,7 @@ import { readBlock } from '../storage/chain/records.ts';
 import { readTableJob } from '../storage/chain/table-jobs.ts';
 
 /** What a node provides in order to issue a receipt. */
-export type ReceiptParts = {
+export type ReceiptDeps = {
   readonly genesis: Genesis;
   readonly store: Store;
   readonly blobs: Blobs;
@@ -53,37 +53,37 @@ export type ReceiptParts = {
 };
 
 /** The bytes of a job's receipt. @throws ReceiptError, or a network's error for missing values. */
-export async function makeReceipt(job: Uint8Array, parts: ReceiptParts): Promise<Uint8Array> {
-  const { record, pieces } = await readChainPieces(job, parts);
+export async function makeReceipt(job: Uint8Array, deps: ReceiptDeps): Promise<Uint8Array> {
+  const { record, pieces } = await readChainPieces(job, deps);
   const own = pieces.body(record.includedHeight);
   const signed = jobsIn(own ?? []).find(({ id }) => sameBytes(id, job))?.signed;
   if (own !== null && signed === undefined) {
-    const indexed = await readTableJob(parts.store, job);
+    const indexed = await readTableJob(deps.store, job);
     throw new ReceiptError({
       code: 'RECEIPT_OF_MACHINE',
       ...(indexed && { table: hex(indexed.table) }),
     });
   }
-  const lanes = await lanePieces(record, parts);
-  const program = signed === undefined ? null : await programOf(signed, parts);
+  const lanes = await lanePieces(record, deps);
+  const program = signed === undefined ? null : await programOf(signed, deps);
   return receiptCodec.encode(
     issueReceipt({ ...pieces, lanes, program: program ?? new Uint8Array(0) }),
   );
 }
 
-type ChainParts = Omit<ReceiptParts, 'blobs' | 'fetch'>;
+type ChainDeps = Omit<ReceiptDeps, 'blobs' | 'fetch'>;
 
 /** The proof of who computed a job. It needs nothing from peers. @throws ReceiptError, HistoryError */
-export async function makeLaneProof(job: Uint8Array, parts: ChainParts): Promise<Uint8Array> {
-  const { pieces, signed } = await readChainPieces(job, parts);
+export async function makeLaneProof(job: Uint8Array, deps: ChainDeps): Promise<Uint8Array> {
+  const { pieces, signed } = await readChainPieces(job, deps);
   if (signed === null) throw new ReceiptError({ code: 'RECEIPT_PIECE_MISSING', piece: 'the job' });
-  const indexed = await readTableJob(parts.store, job);
+  const indexed = await readTableJob(deps.store, job);
   return laneProofCodec.encode(issueLaneProof(pieces, signed, indexed?.proved ?? null));
 }
 
 async function readChainPieces(
   job: Uint8Array,
-  { chain, certificate, store, genesis }: ChainParts,
+  { chain, certificate, store, genesis }: ChainDeps,
 ): Promise<{ record: JobRecord; signed: SignedJob | null; pieces: ChainPieces }> {
   const end = await readEnded(store, job);
   const record =
@@ -181,7 +181,7 @@ function* range(first: number, last: number): Generator<number> {
 
 async function programOf(
   signed: SignedJob,
-  { blobs, fetch }: ReceiptParts,
+  { blobs, fetch }: ReceiptDeps,
 ): Promise<Uint8Array | null> {
   if (omitsProgram(signed.job)) return null;
   await fetch(signed.job.program, programBytesMax);
@@ -191,7 +191,7 @@ async function programOf(
 /** The leaves and value of each accepted lane, fetched by content id from any node that has them. */
 export async function lanePieces(
   record: JobRecord,
-  { blobs, fetch }: Pick<ReceiptParts, 'blobs' | 'fetch'>,
+  { blobs, fetch }: Pick<ReceiptDeps, 'blobs' | 'fetch'>,
 ): Promise<readonly LanePiece[]> {
   const pieces: LanePiece[] = [];
   for (const { claim } of record.lanes) {
@@ -213,7 +213,7 @@ export async function lanePieces(
 // Issues a proof of the value of a key in the node's last final state.
 
 /** What a node provides in order to issue a state proof. */
-export type StateProofParts = {
+export type StateProofDeps = {
   readonly genesis: Genesis;
   readonly store: Store;
   /** The last final chain, which must be completely stored. */
@@ -264,7 +264,7 @@ function readAnchors(store: Store, chain: ChainState): Promise<ProofAnchors> {
  */
 export async function stateProofOf(
   key: Uint8Array,
-  { genesis, store, chain, certificate }: StateProofParts,
+  { genesis, store, chain, certificate }: StateProofDeps,
 ): Promise<Uint8Array> {
   const { header, map } = chain;
   const pieces = {

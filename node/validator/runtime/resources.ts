@@ -37,7 +37,7 @@ import { type DamageWatch, watchDamage } from './damage.ts';
 import type { KeptSecondEnd } from './expiry.ts';
 import { type HistoryOptions, type NodeHistory, nodeHistory } from './history.ts';
 import { createJobData, type JobData, type SweepHost, withRecordedUses } from './job-data.ts';
-import type { LaneParts } from './lanes/execute.ts';
+import type { LaneDeps } from './lanes/execute.ts';
 import { laneFetches } from './lanes/fetches.ts';
 import { type JobPlaces, jobPlaces } from './lanes/item-locations.ts';
 import { createMachineIndex, type MachineIndex } from './machines/catalog.ts';
@@ -102,7 +102,7 @@ export type NodeOptions = HistoryOptions & {
   readonly unchecked?: boolean;
   readonly log?: (notice: Notice) => void;
   /** Set if the seat has a fleet. */
-  readonly fleet?: ((parts: Parts) => FleetLanes) | undefined;
+  readonly fleet?: ((deps: NodeDeps) => FleetLanes) | undefined;
   readonly attest?: AttestPlugin | undefined;
 };
 
@@ -110,12 +110,12 @@ export type NodeOptions = HistoryOptions & {
 export type AttestPlugin = {
   /** What to store together with new final blocks. `chains` starts with the previous final chain. */
   readonly changes: (chains: readonly ChainState[]) => readonly StoreChange[];
-  readonly start: (parts: Parts, node: AnwansiNode) => Attester;
+  readonly start: (deps: NodeDeps, node: AnwansiNode) => Attester;
 };
 
 /** How the lanes of a seat reach its fleet. */
 export type FleetLanes = Pick<Fleet, 'clearCaches' | 'areCachesClear'> & {
-  readonly lane: (duty: Duty) => LaneParts;
+  readonly lane: (duty: Duty) => LaneDeps;
   readonly finished: (key: string, outcome: LaneOutcome) => void;
   readonly stop: () => Promise<void>;
 };
@@ -144,7 +144,7 @@ export async function tableReadableOf(directory: string): Promise<readonly strin
 }
 
 /** The parts of a node. */
-export type Parts = {
+export type NodeDeps = {
   readonly options: NodeOptions;
   readonly rules: LedgerRules;
   readonly store: Store;
@@ -194,7 +194,7 @@ export type Parts = {
 };
 
 /** Opens store and blobs; closes what was opened if the rest fails. */
-export async function openParts(options: NodeOptions): Promise<Parts> {
+export async function openDeps(options: NodeOptions): Promise<NodeDeps> {
   const { genesis, directory, keys, embedded, blobQuotaBytes: quotaBytes } = options;
   const rules = ledgerRules(genesis, suite, contractsOf(genesis));
   const database = await openLevelStore({
@@ -225,13 +225,13 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
       stalledMsMax: 30_000,
     }),
   );
-  const listeners: Parts['listeners'] = new Set();
-  let parts: Parts | undefined;
+  const listeners: NodeDeps['listeners'] = new Set();
+  let deps: NodeDeps | undefined;
   const outputs = await openKeptOutputs({
     directory: join(directory, 'outputs'),
     blobs,
     bytesMax: quotaBytes * outputShare,
-    isOpen: (job) => parts?.openJobs.has(job) ?? false,
+    isOpen: (job) => deps?.openJobs.has(job) ?? false,
   });
   const failed = (reason: unknown): void =>
     tell({ listeners, options }, { kind: 'failed', reason, fatal: false });
@@ -261,7 +261,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
     throw error;
   });
   const adminLog = createAdminLog(store);
-  parts = {
+  deps = {
     options,
     rules,
     store,
@@ -303,7 +303,7 @@ export async function openParts(options: NodeOptions): Promise<Parts> {
       if (origins.get(hex(job)) === undefined) origins.set(hex(job), peer);
     },
   };
-  return parts;
+  return deps;
 }
 
 /** Directory of a node's database. */
@@ -313,7 +313,7 @@ export function storeDirectoryOf(directory: string): string {
 
 /** Notifies all listeners. */
 export function tell(
-  { listeners, options }: Pick<Parts, 'listeners' | 'options'>,
+  { listeners, options }: Pick<NodeDeps, 'listeners' | 'options'>,
   event: NodeEvent,
 ): void {
   for (const listener of listeners)
@@ -326,30 +326,30 @@ export function tell(
 }
 
 /** What the execution of a lane needs from this node. */
-export function laneParts(parts: Parts, duty: Duty): LaneParts {
-  const { options, blobs } = parts;
-  const origin = parts.origin(duty.job);
-  const lane: LaneParts = {
+export function laneDeps(deps: NodeDeps, duty: Duty): LaneDeps {
+  const { options, blobs } = deps;
+  const origin = deps.origin(duty.job);
+  const lane: LaneDeps = {
     blobs,
     neighbours: options.embedded?.neighbours() ?? [],
-    journal: options.embedded?.isTemporary ? undefined : parts.journals.of(duty),
+    journal: options.embedded?.isTemporary ? undefined : deps.journals.of(duty),
     executor: options.executor,
-    places: { jobs: parts.places, stores: options.stores ?? [] },
-    ...laneFetches({ ...parts, origin, ownKey: options.keys?.publicKey }, duty),
+    places: { jobs: deps.places, stores: options.stores ?? [] },
+    ...laneFetches({ ...deps, origin, ownKey: options.keys?.publicKey }, duty),
     progress: (_, items) =>
-      tell(parts, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
-    keep: (cid) => keepResult(parts, hex(duty.job), cid),
-    outputs: parts.outputs,
-    ...(parts.rules.features.hiddenLanes ? {} : { startTranscript: transcriptWriter }),
-    tables: parts.tables.lane,
+      tell(deps, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
+    keep: (cid) => keepResult(deps, hex(duty.job), cid),
+    outputs: deps.outputs,
+    ...(deps.rules.features.hiddenLanes ? {} : { startTranscript: transcriptWriter }),
+    tables: deps.tables.lane,
     lie: options.fault === 'wrong-result',
     refused: options.unchecked
       ? null
-      : (program) => tell(parts, { kind: 'law', program: formatCid(program as Cid) }),
+      : (program) => tell(deps, { kind: 'law', program: formatCid(program as Cid) }),
   };
   // Tables and machines pin what they need.
   if (duty.task !== undefined) return lane;
-  return withRecordedUses(lane, parts.jobData, {
+  return withRecordedUses(lane, deps.jobData, {
     kind: 'job',
     id: duty.job,
     submitter: duty.signed.job.submitter,
@@ -357,7 +357,7 @@ export function laneParts(parts: Parts, duty: Duty): LaneParts {
 }
 
 /** Pins a lane's result, and releases the oldest one if there are too many. */
-function keepResult({ blobs, results }: Parts, job: Hex, cid: Uint8Array): void {
+function keepResult({ blobs, results }: NodeDeps, job: Hex, cid: Uint8Array): void {
   blobs.pin(cid);
   results.push({ job, cid });
   const oldest = results.length > keptResultCountMax ? results.shift() : undefined;
@@ -370,7 +370,7 @@ type FetchOptions = Pick<BlobFetch, 'absentMsMax' | 'stalledMsMax'> & {
 
 /** Fetches a blob from peers, trying `first` first. */
 export function fetch(
-  { network, blobs }: Pick<Parts, 'network' | 'blobs'>,
+  { network, blobs }: Pick<NodeDeps, 'network' | 'blobs'>,
   cid: Uint8Array,
   bytesMax: number,
   signal: AbortSignal,
@@ -381,23 +381,23 @@ export function fetch(
 }
 
 /** Whether a job is open, or was submitted here and may still be ordered. */
-export function isJobActive({ openJobs, pending }: Parts, job: Hex): boolean {
+export function isJobActive({ openJobs, pending }: NodeDeps, job: Hex): boolean {
   return openJobs.has(job) || pending.has(job);
 }
 
 /** What the deletion of jobs' data needs from this node. */
-export function sweepHost(parts: Parts): SweepHost {
+export function sweepHost(deps: NodeDeps): SweepHost {
   return {
-    keepMs: parts.options.blobKeepMs,
-    isOpen: (job) => isJobActive(parts, job),
+    keepMs: deps.options.blobKeepMs,
+    isOpen: (job) => isJobActive(deps, job),
     release: async (jobs) => {
-      for (const { job, cid } of parts.results) if (jobs.has(job)) parts.blobs.release(cid);
-      parts.results = parts.results.filter(({ job }) => !jobs.has(job));
-      await parts.outputs.prune([...jobs]);
-      await parts.journals.remove((job) => jobs.has(job));
-      await parts.pins.drop(jobs);
+      for (const { job, cid } of deps.results) if (jobs.has(job)) deps.blobs.release(cid);
+      deps.results = deps.results.filter(({ job }) => !jobs.has(job));
+      await deps.outputs.prune([...jobs]);
+      await deps.journals.remove((job) => jobs.has(job));
+      await deps.pins.drop(jobs);
     },
-    expired: () => parts.fleet?.clearCaches(),
-    failed: (reason) => tell(parts, { kind: 'failed', reason, fatal: false }),
+    expired: () => deps.fleet?.clearCaches(),
+    failed: (reason) => tell(deps, { kind: 'failed', reason, fatal: false }),
   };
 }

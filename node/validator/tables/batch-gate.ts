@@ -29,7 +29,7 @@ const largeFetchCountMax = 3;
 
 type NamedInput = { readonly cid: Uint8Array; readonly bytesMax: number };
 
-export type BatchGateParts = {
+export type BatchGateDeps = {
   readonly blobs: Pick<Blobs, 'storedBytes'>;
   /** Asks `first` before other peers. Rejects if no peer provides the blob. */
   readonly fetch: (input: NamedInput, first: string | null, signal: AbortSignal) => Promise<void>;
@@ -62,7 +62,7 @@ function inputsOf({ transaction }: SignedTransaction): readonly NamedInput[] {
   return inputs;
 }
 
-export function createBatchGate({ blobs, fetch }: BatchGateParts): BatchGate {
+export function createBatchGate({ blobs, fetch }: BatchGateDeps): BatchGate {
   const stopped = new AbortController();
   const largeOfSeats = semaphore(largeFetchCountMax);
   const largeOfOthers = semaphore(largeFetchCountMax);

@@ -15,13 +15,13 @@ import { mark, present } from '../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
-import { type HoldRequest, type Keepings, type ShareParts, stateOf, storingOf } from './keeping.ts';
+import { type HoldRequest, type Keepings, type ShareDeps, stateOf, storingOf } from './keeping.ts';
 import { scheduleTables } from './schedule.ts';
 
 /** Milliseconds before a `stored` transaction that is in no pool or block is signed again. */
 const repeatMs = 1_000;
 
-export type HolderParts = ShareParts & {
+export type HolderDeps = ShareDeps & {
   readonly keepings: Keepings;
   readonly followConversion: (request: HoldRequest) => Promise<void>;
   readonly submit: (signed: SignedTransaction) => void;
@@ -46,15 +46,15 @@ type Confirmations = {
 };
 
 /** Sends `stored` transactions, and resends them until the state reflects them. */
-function startConfirmations(parts: HolderParts): Confirmations {
-  const { keys } = parts;
+function startConfirmations(deps: HolderDeps): Confirmations {
+  const { keys } = deps;
   /** For each table, the new version that the seat holds and the last confirmation sent for it. */
   const confirmed = new Map<
     Hex,
     { readonly root: Uint8Array; readonly seatSet: Uint8Array; id?: Hex; atMs?: number }
   >();
   const confirm = (name: Hex): void => {
-    const final = parts.final();
+    const final = deps.final();
     const table = unhex(name)!;
     const confirmation = present(confirmed.get(name), 'the confirmation of a table');
     const stage = storingOf(final, table);
@@ -73,7 +73,7 @@ function startConfirmations(parts: HolderParts): Confirmations {
     const now = performance.now();
     if (
       confirmation.id !== undefined &&
-      (parts.isWaiting(confirmation.id) || now < confirmation.atMs! + repeatMs)
+      (deps.isWaiting(confirmation.id) || now < confirmation.atMs! + repeatMs)
     )
       return;
     mark('B23');
@@ -88,7 +88,7 @@ function startConfirmations(parts: HolderParts): Confirmations {
       ],
     };
     [confirmation.id, confirmation.atMs] = [hex(transactionId(transaction)), now];
-    parts.submit({ transaction, signature: keys!.sign(transactionMessage(transaction)) });
+    deps.submit({ transaction, signature: keys!.sign(transactionMessage(transaction)) });
   };
   return {
     add: (name, root, seatSet) => {
@@ -102,15 +102,15 @@ function startConfirmations(parts: HolderParts): Confirmations {
 }
 
 /** @see spec/protocol/storage.md B23 */
-export function startHolder(parts: HolderParts): TableHolder {
-  const { pageStore, keepings, failed } = parts;
+export function startHolder(deps: HolderDeps): TableHolder {
+  const { pageStore, keepings, failed } = deps;
   const stopped = new AbortController();
   const { signal } = stopped;
-  const confirmations = startConfirmations(parts);
+  const confirmations = startConfirmations(deps);
 
   /** Returns false if data is still missing that a later attempt may obtain. */
   const reconcile = async (name: Hex): Promise<boolean> => {
-    const final = parts.final();
+    const final = deps.final();
     const table = unhex(name)!;
     const store = stateOf(final);
     const head = store.head(table).get();
@@ -125,11 +125,11 @@ export function startHolder(parts: HolderParts): TableHolder {
     const confirm: HoldRequest['confirm'] = (root, seatSet) =>
       confirmations.add(name, root, seatSet);
     const request = { table, head, final, store, confirm, signal };
-    await parts.followConversion(request);
+    await deps.followConversion(request);
     return keepings[formatOf(head)].hold(request);
   };
 
-  const isUrgent = (name: Hex): boolean => storingOf(parts.final(), unhex(name)!) !== null;
+  const isUrgent = (name: Hex): boolean => storingOf(deps.final(), unhex(name)!) !== null;
   const work = scheduleTables({ signal, failed }, reconcile, isUrgent);
   return {
     look: (table) => work.add(hex(table)),

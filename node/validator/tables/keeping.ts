@@ -24,7 +24,7 @@ const recentRecordCount = 8;
 /** A final chain, and the rules of the block after it. */
 export type FinalView = { readonly chain: ChainState; readonly rules: LedgerRules };
 
-export type ShareParts = {
+export type ShareDeps = {
   readonly pageStore: PageStore;
   readonly supply: TableSupply;
   readonly keys: SeatKeys | null;

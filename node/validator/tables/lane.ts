@@ -57,7 +57,7 @@ const writeBytes = 2 * 1024 * 1024;
 const timeoutMsMax = 5_000;
 
 /** What table lanes need from their node, in addition to what all lanes need. */
-export type TableLaneParts = {
+export type TableLaneDeps = {
   readonly pageStore: PageStore;
   readonly supply: TableSupply;
   readonly keepings: Keepings;
@@ -73,7 +73,7 @@ export type PartCount = { done: number; readonly total: number };
 
 type RunningTableLane = { readonly job: Uint8Array; readonly progress: PartCount };
 
-type TableHostParts = TableLaneParts & {
+type TableHostDeps = TableLaneDeps & {
   readonly blobs: Blobs;
   readonly executor: Executor;
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
@@ -81,10 +81,10 @@ type TableHostParts = TableLaneParts & {
   readonly lie: boolean;
 };
 
-type SeatHostParts = TableHostParts & { readonly programPath: string | null };
+type SeatHostDeps = TableHostDeps & { readonly programPath: string | null };
 
 /** Our seat's progress in a round; null unless it is running parts of that job. */
-export function ownPartsOf(running: TableLaneParts['running'], job: Uint8Array): PartCount | null {
+export function ownPartsOf(running: TableLaneDeps['running'], job: Uint8Array): PartCount | null {
   let done = 0;
   let total = 0;
   for (const lane of running) {
@@ -114,7 +114,7 @@ export function tableTaskOf({ job, task: state }: Duty): TableLaneTask | null {
 export async function runTableTask(
   duty: Duty,
   task: TableLaneTask,
-  parts: TableHostParts,
+  parts: TableHostDeps,
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   mark('B24');
@@ -202,7 +202,7 @@ function blobReader(
 
 /** Stores a lane's output in the background. Small blobs are collected, and go to the page store together. */
 function blobWriter(
-  { pageStore, blobs }: SeatHostParts,
+  { pageStore, blobs }: SeatHostDeps,
   table: Uint8Array,
   why: LeaseReason,
   signal: AbortSignal,
@@ -247,7 +247,7 @@ function blobWriter(
   return { write, writeList, keep, written: () => writeCollected().finally(writes.finish) };
 }
 
-function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostParts, signal: AbortSignal) {
+function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostDeps, signal: AbortSignal) {
   const { executor } = parts;
   const { table, job } = task;
   // A cancelled transition has no run, but its job keeps running.

@@ -11,14 +11,14 @@ import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { wait } from '../../base/async.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
-import type { AskSeat, Keepings, PageCensus, ShareParts } from './keeping.ts';
+import type { AskSeat, Keepings, PageCensus, ShareDeps } from './keeping.ts';
 
 /** The pause between two censuses. */
 const censusIntervalMs = 300_000;
 /** The pause after each table, which bounds the request rate when there are many small tables. */
 const tablePauseMs = 20;
 
-export type MaintenanceParts = Pick<ShareParts, 'keys' | 'final' | 'failed'> & {
+export type MaintenanceDeps = Pick<ShareDeps, 'keys' | 'final' | 'failed'> & {
   readonly keepings: Keepings;
   readonly index: Pick<TableIndex, 'list' | 'store'>;
   readonly ask: AskSeat;
@@ -39,11 +39,8 @@ export type PageMaintenance = {
 
 const emptyCensus = (): PageCensus => ({ underreplicated: 0, unavailable: 0, handingOver: 0 });
 
-export function startMaintenance(
-  parts: MaintenanceParts,
-  scrubIntervalMs: number,
-): PageMaintenance {
-  const { signal } = parts;
+export function startMaintenance(deps: MaintenanceDeps, scrubIntervalMs: number): PageMaintenance {
+  const { signal } = deps;
   const censusMs = Math.min(censusIntervalMs, scrubIntervalMs);
   let census = emptyCensus();
   let scrubbedMs = 0;
@@ -51,19 +48,19 @@ export function startMaintenance(
     for (let pauseMs = censusMs; !signal.aborted; pauseMs = intervalMs)
       await wait(pauseMs, signal)
         .then(pass)
-        .catch((reason: unknown) => signal.aborted || parts.failed(reason));
+        .catch((reason: unknown) => signal.aborted || deps.failed(reason));
   };
   const stopped = Promise.all([
     repeat(scrubIntervalMs, async () => {
-      if (await forEachTable(parts, (table) => scrubTable(parts, table))) scrubbedMs = Date.now();
+      if (await forEachTable(deps, (table) => scrubTable(deps, table))) scrubbedMs = Date.now();
     }),
     repeat(censusMs, async () => {
-      census = await takeCensus(parts);
+      census = await takeCensus(deps);
     }),
   ]);
   return {
     report: () => ({ ...census, scrubbedMs }),
-    lost: (asked) => lostTables({ ...parts, signal: AbortSignal.any([signal, asked]) }),
+    lost: (asked) => lostTables({ ...deps, signal: AbortSignal.any([signal, asked]) }),
     stopped,
   };
 }
@@ -76,7 +73,7 @@ export function rotated<T>(all: readonly T[]): readonly T[] {
 
 /** Visits the tables that this node is responsible for. Returns whether every visit succeeded. */
 async function forEachTable(
-  { index, keepings, keys, final, failed, signal }: MaintenanceParts,
+  { index, keepings, keys, final, failed, signal }: MaintenanceDeps,
   visit: (table: Uint8Array) => Promise<void>,
 ): Promise<boolean> {
   let isComplete = true;
@@ -95,7 +92,7 @@ async function forEachTable(
 
 /** @see spec/protocol/storage.md B30 */
 export async function scrubTable(
-  { keepings, index, signal }: MaintenanceParts,
+  { keepings, index, signal }: MaintenanceDeps,
   table: Uint8Array,
 ): Promise<void> {
   mark('B30');
@@ -104,20 +101,20 @@ export async function scrubTable(
 }
 
 /** @see spec/protocol/storage.md B31 */
-export async function takeCensus(parts: MaintenanceParts): Promise<PageCensus> {
+export async function takeCensus(deps: MaintenanceDeps): Promise<PageCensus> {
   mark('B31');
   const census = emptyCensus();
-  const ask = withoutSilentSeats(parts.ask);
-  await forEachTable(parts, async (table) => {
-    const head = parts.index.store().head(table).existing();
-    await parts.keepings[formatOf(head)].count({ table, head, ask, signal: parts.signal }, census);
+  const ask = withoutSilentSeats(deps.ask);
+  await forEachTable(deps, async (table) => {
+    const head = deps.index.store().head(table).existing();
+    await deps.keepings[formatOf(head)].count({ table, head, ask, signal: deps.signal }, census);
   });
   return census;
 }
 
-async function lostTables(parts: MaintenanceParts): Promise<readonly LostTable[]> {
-  const { keepings, index, signal } = parts;
-  const ask = withoutSilentSeats(parts.ask);
+async function lostTables(deps: MaintenanceDeps): Promise<readonly LostTable[]> {
+  const { keepings, index, signal } = deps;
+  const ask = withoutSilentSeats(deps.ask);
   const lost: LostTable[] = [];
   for (const { address, name } of index.list()) {
     const head = index.store().head(address).existing();

@@ -25,7 +25,7 @@ const prefetchedCountMax = 32;
 /** A node that catches up learns hundreds of certificates at once, and needs its peers for the blocks. */
 const prefetchCountMax = 8;
 
-export type TableSupplyParts = {
+export type TableSupplyDeps = {
   readonly pageStore: PageStore;
   readonly blobs: Blobs;
   readonly fetchPages: PageFetcher;
@@ -76,12 +76,12 @@ export type PageReader = (wanted: readonly WantedPage[]) => Promise<readonly (Ui
 
 /** @param readBases - Finds earlier versions of the wanted pages, so that peers can send deltas. */
 export function tableSupply(
-  parts: TableSupplyParts,
+  deps: TableSupplyDeps,
   readBases?: (table: Uint8Array, wanted: readonly WantedPage[]) => Promise<PageBases>,
 ): TableSupply {
-  const { pageStore, blobs } = parts;
+  const { pageStore, blobs } = deps;
   const fetch: TableSupply['fetch'] = async (of, wanted, limits, take) => {
-    const rules = parts.rules();
+    const rules = deps.rules();
     const holders = tableHolders(of, rules);
     // Buckets with the same holders share requests. This is common when there are few seats.
     const sets = holders.map((seats) => seats.toSorted((a, b) => a - b).join());
@@ -94,13 +94,13 @@ export function tableSupply(
       const keys = new Set(
         holders[bucket]?.map((seat) => hex(rules.seats[seat]!.publicKey)) ??
           of.seats ??
-          parts.lastSeatsOf?.(of.table),
+          deps.lastSeatsOf?.(of.table),
       );
       for (let at = 0; at < group.length; at += askedPageCountMax.pages) {
         const asked = group.slice(at, at + askedPageCountMax.pages);
         const cids = asked.map(({ cid }) => cid);
         await work.add(async (signal) => {
-          const found = await parts.fetchPages({
+          const found = await deps.fetchPages({
             ...limits,
             table: of.table,
             cids,
@@ -123,7 +123,7 @@ export function tableSupply(
       // A damaged file is removed by the first read.
       let bytes = await blobs.read(cid).catch(() => null);
       if (bytes === null) {
-        await parts.fetchBlob(cid, bytesMax, limits).catch(() => limits.signal.throwIfAborted());
+        await deps.fetchBlob(cid, bytesMax, limits).catch(() => limits.signal.throwIfAborted());
         bytes = await blobs.read(cid);
       }
       return bytes !== null && bytes.length <= bytesMax ? bytes : null;

@@ -42,11 +42,11 @@ import { inputPinner } from './input-pins.ts';
 import { openTableJournal, type TableJournalOptions } from './journal/journal.ts';
 import {
   type JournalWriter,
-  type JournalWriterParts,
+  type JournalWriterDeps,
   startJournalWriter,
 } from './journal/writer.ts';
 import type { FinalView, Keepings } from './keeping.ts';
-import { ownPartsOf, type TableLaneParts } from './lane.ts';
+import { ownPartsOf, type TableLaneDeps } from './lane.ts';
 import { PartCertificates } from './lane-parts.ts';
 import { pageKeeping } from './legacy/keeping.ts';
 import { pageSupply } from './legacy/page-supply.ts';
@@ -56,7 +56,7 @@ import { pageFetcher } from './page-store/fetch.ts';
 import { openPageStore } from './page-store/page-store.ts';
 import { answerTableRequest } from './page-store/requests.ts';
 import { seatRequests } from './seat-requests.ts';
-import { emptyBlobCid, readTimeoutMs, type TableSupplyParts, tableSupply } from './supply.ts';
+import { emptyBlobCid, readTimeoutMs, type TableSupplyDeps, tableSupply } from './supply.ts';
 import { answerTrieRequest, isTrieRequest } from './trie/requests.ts';
 import { type NodeTries, openTries, type TrieLimits } from './trie/tries.ts';
 
@@ -67,14 +67,14 @@ const prefetchedLogBytesMax = 16 * 1024;
 
 export type TableKeeping = {
   readonly queries: NodeTables;
-  readonly lane: TableLaneParts;
+  readonly lane: TableLaneDeps;
   /** To be called with each key of the stored state, before `restore`. */
   readonly noteKey: (key: Uint8Array) => void;
   /** Pins what the tables need at startup. */
   readonly restore: (final: FinalView['chain']) => void;
   readonly start: (
     driver: Pick<Driver, 'state' | 'take'>,
-    stateProof: JournalWriterParts['stateProof'],
+    stateProof: JournalWriterDeps['stateProof'],
   ) => void;
   readonly follow: (final: FinalView) => void;
   readonly noteCertified: (certified: CertifiedEffect) => void;
@@ -85,7 +85,7 @@ export type TableKeeping = {
   readonly close: () => Promise<void>;
 };
 
-export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & {
+export type TableKeepingDeps = Pick<TableSupplyDeps, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
   readonly journal: Pick<TableJournalOptions, 'directory' | 'bytesMax' | 'batchMs'>;
@@ -104,7 +104,7 @@ export type TableKeepingParts = Pick<TableSupplyParts, 'blobs' | 'fetchBlob'> & 
 };
 
 /** What the parts of this folder refer to before it exists. Most of it is set by `restore` or `start`. */
-type LateParts = {
+type LateDeps = {
   final: FinalView;
   driver: Pick<Driver, 'state' | 'take'>;
   holder: TableHolder;
@@ -116,23 +116,23 @@ type LateParts = {
 
 type ConnectedTables = Awaited<ReturnType<typeof connectTables>>;
 
-async function openStores(parts: TableKeepingParts, late: LateParts) {
+async function openStores(deps: TableKeepingDeps, late: LateDeps) {
   const noteDamage = (table: Uint8Array): void => {
     late.damagedCount++;
     late.holder.doubt(table);
   };
   const pageStore = await openPageStore({
-    ...parts,
+    ...deps,
     otherRetiredBytes: () => late.tries?.retiredBytes() ?? 0,
-    discarded: () => parts.noteFolder(parts.directory),
+    discarded: () => deps.noteFolder(deps.directory),
     damaged: noteDamage,
   });
   const journal = await openTableJournal({
-    ...parts.journal,
-    blobs: parts.blobs,
-    failed: parts.failed,
+    ...deps.journal,
+    blobs: deps.blobs,
+    failed: deps.failed,
     damaged: (table) => {
-      parts.noteFolder(parts.journal.directory);
+      deps.noteFolder(deps.journal.directory);
       if (table !== null) late.journalWriter?.fill(table);
     },
   }).catch(async (error: unknown) => {
@@ -143,33 +143,33 @@ async function openStores(parts: TableKeepingParts, late: LateParts) {
 }
 
 /** Opens the stores, and connects them to the peers and to the keeping of each format. */
-async function connectTables(parts: TableKeepingParts, late: LateParts, signal: AbortSignal) {
-  const { network, keys, blobs, failed } = parts;
-  const { pageStore, journal, noteDamage } = await openStores(parts, late);
+async function connectTables(deps: TableKeepingDeps, late: LateDeps, signal: AbortSignal) {
+  const { network, keys, blobs, failed } = deps;
+  const { pageStore, journal, noteDamage } = await openStores(deps, late);
   const final = (): FinalView => late.final;
-  const keysOf = peerKeys(network, parts.rules);
+  const keysOf = peerKeys(network, deps.rules);
   const askHolders = holderAsker(network, keysOf);
   const drawn = groupSeats();
-  const supplyParts: TableSupplyParts = {
-    ...parts,
+  const supplyDeps: TableSupplyDeps = {
+    ...deps,
     pageStore,
     fetchPages: pageFetcher(askHolders),
     rules: () => final().rules,
     lastSeatsOf: drawn.of,
   };
-  let proof = parts.peerProof;
-  const proveSeat = () => (proof ??= seatProof(parts.rules.network, network.self, keys));
+  let proof = deps.peerProof;
+  const proveSeat = () => (proof ??= seatProof(deps.rules.network, network.self, keys));
   const answer: TableKeeping['answer'] = (body) =>
     isTrieRequest(body)
       ? answerTrieRequest(tries, body)
       : answerTableRequest(pageStore, proveSeat, body);
-  const seats = seatRequests(parts, keysOf, answer);
-  const common = { pageStore, supply: tableSupply(supplyParts), blobs, keys, failed, final };
+  const seats = seatRequests(deps, keysOf, answer);
+  const common = { pageStore, supply: tableSupply(supplyDeps), blobs, keys, failed, final };
   const look = (table: Uint8Array): void => late.holder.look(table);
   const tries: NodeTries = await openTries({
-    ...parts,
+    ...deps,
     ...common,
-    limits: parts.trieLimits,
+    limits: deps.trieLimits,
     askHolders,
     ask: seats.asker(signal),
     damaged: noteDamage,
@@ -183,7 +183,7 @@ async function connectTables(parts: TableKeepingParts, late: LateParts, signal: 
   const keepings = {
     1: pageKeeping({
       ...common,
-      supply: pageSupply(supplyParts),
+      supply: pageSupply(supplyDeps),
       released: look,
       restored: (table) => late.holder.doubt(table),
     }),
@@ -195,8 +195,8 @@ async function connectTables(parts: TableKeepingParts, late: LateParts, signal: 
 
 function tableQueries(
   { pageStore, supply, tries, keepings, index, seats, journal }: ConnectedTables,
-  late: LateParts,
-  running: TableLaneParts['running'],
+  late: LateDeps,
+  running: TableLaneDeps['running'],
 ): NodeTables {
   const read: NodeTables['read'] = async (table, { cid, bytesMax }, signal) => {
     if (!isCid(cid)) return null;
@@ -243,18 +243,18 @@ function tableQueries(
 
 /** Starts the background work, and tells it which tables each final block has changed. */
 function chainFollower(
-  parts: TableKeepingParts,
+  deps: TableKeepingDeps,
   tables: ConnectedTables,
-  late: LateParts,
+  late: LateDeps,
   read: NodeTables['read'],
 ): Pick<TableKeeping, 'restore' | 'start' | 'follow'> {
   const { pageStore, index, drawn, seats, signal } = tables;
   const { holder } = late;
-  const keepInputs = inputPinner(parts, index);
+  const keepInputs = inputPinner(deps, index);
   let restored: readonly Uint8Array[] = [];
   return {
     restore: (chain) => {
-      late.final = { chain, rules: parts.rules };
+      late.final = { chain, rules: deps.rules };
       restored = index.restore(chain.map);
       restored.forEach(keepInputs);
     },
@@ -272,7 +272,7 @@ function chainFollower(
       restored = [];
       late.maintenance = startMaintenance(
         { ...tables, ask: seats.asker(signal) },
-        parts.scrubIntervalMs ?? defaultScrubIntervalMs,
+        deps.scrubIntervalMs ?? defaultScrubIntervalMs,
       );
     },
     follow: (next) => {
@@ -289,7 +289,7 @@ function chainFollower(
       if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
       holder.tick();
-      pageStore.expire(next.chain.header.timeMs).catch(parts.failed);
+      pageStore.expire(next.chain.header.timeMs).catch(deps.failed);
     },
   };
 }
@@ -309,10 +309,10 @@ function prefetchOutput(tables: ConnectedTables, { table, value }: CertifiedEffe
   supply.prefetch({ table, adversary: head.adversary }, cids, signal);
 }
 
-export async function openTables(parts: TableKeepingParts): Promise<TableKeeping> {
+export async function openTables(deps: TableKeepingDeps): Promise<TableKeeping> {
   const stopped = new AbortController();
-  const late = { damagedCount: 0 } as LateParts;
-  const tables = await connectTables(parts, late, stopped.signal);
+  const late = { damagedCount: 0 } as LateDeps;
+  const tables = await connectTables(deps, late, stopped.signal);
   const { pageStore, supply, journal, tries, keepings } = tables;
   late.holder = startHolder({
     ...tables,
@@ -320,10 +320,10 @@ export async function openTables(parts: TableKeepingParts): Promise<TableKeeping
     submit: (signed) => void late.driver.take({ kind: 'submitted-transaction', signed }),
     isWaiting: (id) => late.driver.state().pool.transactions.own.has(id),
   });
-  const running: TableLaneParts['running'] = new Set();
+  const running: TableLaneDeps['running'] = new Set();
   const queries = tableQueries(tables, late, running);
   return {
-    ...chainFollower(parts, tables, late, queries.read),
+    ...chainFollower(deps, tables, late, queries.read),
     queries,
     lane: {
       pageStore,

@@ -5,7 +5,7 @@ import { passedSource } from '../../engines/python/loader.ts';
 import { unpackModules } from '../../engines/python/modules.ts';
 import { programWarnings } from '../../engines/python/program-warnings.ts';
 import type { ScriptRecipe } from '../../engines/python/receipt/receipt.ts';
-import type { RecipeParts } from '../../engines/python/recipe.ts';
+import type { RecipeInputs } from '../../engines/python/recipe.ts';
 import { isImportPath, sourceVariable } from '../../engines/python/release.ts';
 import { commandName } from '../../engines/python/script-layout.ts';
 import { standardModules } from '../../engines/python/standard-modules.ts';
@@ -27,7 +27,7 @@ type ProvedPython = ProvedProgram & {
 };
 
 export async function pythonCautions(
-  recipe: ScriptRecipe | RecipeParts,
+  recipe: ScriptRecipe | RecipeInputs,
   job: ProvedPython,
   request: VerifyRequest,
 ): Promise<readonly string[]> {

@@ -6,7 +6,7 @@ import { oneLine, shellWord } from '../../base/text.ts';
 import { timedCall } from '../../engines/python/clock.ts';
 import { loaderSource } from '../../engines/python/loader.ts';
 import type { ScriptRecipe } from '../../engines/python/receipt/receipt.ts';
-import type { RecipeParts } from '../../engines/python/recipe.ts';
+import type { RecipeInputs } from '../../engines/python/recipe.ts';
 import { type EngineVersion, pythonRelease, sourceVariable } from '../../engines/python/release.ts';
 import { commandName } from '../../engines/python/script-layout.ts';
 import { sourceText } from '../../engines/python/source.ts';
@@ -143,7 +143,7 @@ export async function pythonFacts(
 }
 
 /** Whether a program reads its input like one that has no program.json. */
-function readsByDefault({ form, manifest }: RecipeParts): boolean {
+function readsByDefault({ form, manifest }: RecipeInputs): boolean {
   const isPlainRows = form.kind === 'rows-2' && Object.keys(form.columns ?? {}).length === 0;
   return manifest.cut.kind === 'lines' && (form.kind === 'lines' || isPlainRows);
 }
@@ -239,7 +239,7 @@ function scriptCode(
 }
 
 function programCode(
-  { entry, files, manifest, form }: RecipeParts,
+  { entry, files, manifest, form }: RecipeInputs,
   parameters: Uint8Array,
 ): PythonCode {
   const source = sourceText(files.find(({ name }) => name === entry)!.bytes);

@@ -13,7 +13,7 @@ import {
   releasedEngine,
   type ScriptRecipe,
 } from '../../engines/python/receipt/receipt.ts';
-import { type RecipeParts, recipeSources } from '../../engines/python/recipe.ts';
+import { type RecipeInputs, recipeSources } from '../../engines/python/recipe.ts';
 import { type EngineVersion, engineVersions, pythonRelease } from '../../engines/python/release.ts';
 import { linkStandIn, tailOf, variantOf, withEngine } from '../../engines/python/script-layout.ts';
 import type { VerifyHost, VerifyRequest } from '../request.ts';
@@ -33,7 +33,7 @@ export type ConfirmedProgram = {
 
 export type PythonJob = {
   /** Only a claim, unless `program` has a value. Null if the recipe is damaged. */
-  readonly recipe: ScriptRecipe | RecipeParts | null;
+  readonly recipe: ScriptRecipe | RecipeInputs | null;
   readonly parameters: Uint8Array;
   readonly program: CheckOutcome<ConfirmedProgram>;
 };

@@ -18,7 +18,7 @@ import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import type { FailureCause } from '../../../protocol/table/transact/outcomes.ts';
 import { counted, oneLine } from '../../base/text.ts';
-import type { Fact, PartAccount, ProvedOutcome } from '../evidence.ts';
+import type { AccountInRole, Fact, ProvedOutcome } from '../evidence.ts';
 import { accountText } from '../submitters.ts';
 import { dateText } from '../text.ts';
 import { controlText } from './control-text.ts';
@@ -50,7 +50,7 @@ export function controlFacts(
   return [{ name: 'control', text: controlText(control), details }];
 }
 
-export function tableAccounts(proved: TaggedProof): readonly PartAccount[] {
+export function tableAccounts(proved: TaggedProof): readonly AccountInRole[] {
   if ('head' in proved) return [{ role: 'owner', key: proved.head.owner }];
   return [
     { role: 'owner', key: proved.record.owner },

@@ -1,9 +1,18 @@
 /** The page of an account: its tokens, its seats and its tables. */
 import { unhex } from '../../../protocol/bytes.ts';
+import {
+  Accounts,
+  Card,
+  Facts,
+  Id,
+  nameText,
+  oneLine,
+  Page,
+  useAccountName,
+} from '../components.tsx';
 import { figure } from '../labels.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { ask, node, useNetwork } from '../network.ts';
-import { Accounts, Card, Facts, Id, nameText, oneLine, Page, useAccountName } from '../parts.tsx';
 import { TableGrid } from './table.tsx';
 
 export function AccountPage({ id }: { readonly id: string }) {

@@ -6,10 +6,6 @@ import type { BlockView } from '../../../node/client/http/http.ts';
 import { call } from '../../../node/client/http/json-request.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { count, visible } from '../../elements.ts';
-import { clockText, figure } from '../labels.ts';
-import { links } from '../links.ts';
-import { Loaded, useLoad } from '../load.tsx';
-import { node, transport, useNetwork } from '../network.ts';
 import {
   Account,
   Accounts,
@@ -22,7 +18,11 @@ import {
   Pager,
   Time,
   Value,
-} from '../parts.tsx';
+} from '../components.tsx';
+import { clockText, figure } from '../labels.ts';
+import { links } from '../links.ts';
+import { Loaded, useLoad } from '../load.tsx';
+import { node, transport, useNetwork } from '../network.ts';
 import { search } from './search.tsx';
 import { TableLink } from './table-link.tsx';
 

@@ -3,10 +3,6 @@ import { useMemo, useRef, useState } from 'preact/hooks';
 import { endText, howMany } from '../../../node/client/tables/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { chainView } from '../../audit/chain.ts';
-import { figure } from '../labels.ts';
-import { links } from '../links.ts';
-import { useLoad } from '../load.tsx';
-import { ask } from '../network.ts';
 import {
   Account,
   Card,
@@ -21,7 +17,11 @@ import {
   Text,
   Time,
   Value,
-} from '../parts.tsx';
+} from '../components.tsx';
+import { figure } from '../labels.ts';
+import { links } from '../links.ts';
+import { useLoad } from '../load.tsx';
+import { ask } from '../network.ts';
 import { perform } from '../start-worker.ts';
 import { callParts } from '../values.ts';
 import type {

@@ -1,6 +1,6 @@
 /** The links that save a proof, or open it in the audit page. */
 import { routes } from '../../../node/api-schema/routes/routes.ts';
-import { Download } from '../parts.tsx';
+import { Download } from '../components.tsx';
 
 export function FileLinks({
   what,

@@ -1,9 +1,9 @@
 /** The changes of one row, which the reader can follow further back step by step. */
 import { useState } from 'preact/hooks';
+import { Card, Grid, Time, Verified } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { Card, Grid, Time, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import type { RowHistory } from '../workers/row-history.ts';
 import { fields } from './messages.tsx';

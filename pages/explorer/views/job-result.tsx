@@ -6,9 +6,9 @@ import { hex } from '../../../protocol/bytes.ts';
 import { reportView } from '../../audit/report.ts';
 import { valueView } from '../../audit/result.ts';
 import { count } from '../../elements.ts';
+import { Download, Mount, trustName } from '../components.tsx';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
-import { Download, Mount, trustName } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 
 /** Only the page that ran a query has the proof of the tables that it read. */

@@ -4,11 +4,11 @@ import type { JobView } from '../../../node/client/http/http.ts';
 import { retryStreamWhileDown, retryWhileDown } from '../../../node/client/http/retry.ts';
 import { isEnd } from '../../../node/client/jobs/gateway.ts';
 import { count, visible } from '../../elements.ts';
+import { Account, Card, Facts, Grid, Id, Page, Pager, Time } from '../components.tsx';
 import { failureText, figure, jobTitle, stateWords } from '../labels.ts';
 import { links, segment } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
-import { Account, Card, Facts, Grid, Id, Page, Pager, Time } from '../parts.tsx';
 import { Guess, type JobFiles, Result } from './job-result.tsx';
 import { JobLanes } from './split.tsx';
 

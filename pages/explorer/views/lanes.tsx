@@ -15,7 +15,7 @@ import {
   uncertifiedText,
 } from '../../../node/client/split/shapes.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
-import { nameText, useAccountName } from '../parts.tsx';
+import { nameText, useAccountName } from '../components.tsx';
 
 /** Further lanes are shown on request, and further parts of a lane are only counted. */
 const shownLaneCount = 16;

@@ -3,9 +3,9 @@ import { limitChangeText, tokensText } from '../../../node/api-schema/limits-tex
 import { spaceText } from '../../../node/api-schema/table-space-text.ts';
 import type { LimitChangeDetails } from '../../../protocol/ledger/epochs/limit-motions.ts';
 import { visible } from '../../elements.ts';
+import { Card, Facts, Grid, Time } from '../components.tsx';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
-import { Card, Facts, Grid, Time } from '../parts.tsx';
 
 export function LimitsCard() {
   const limits = useLoad('limits', () => Promise.all([node.limits(), node.limitChanges()]), true);

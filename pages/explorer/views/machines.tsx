@@ -4,11 +4,11 @@ import type { EntryView, MachineView } from '../../../node/client/http/http.ts';
 import { capabilityText } from '../../../node/client/machines/capability-text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { count } from '../../elements.ts';
+import { Card, Facts, Grid, Id, nameText, oneLine, Page, Pager } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
-import { Card, Facts, Grid, Id, nameText, oneLine, Page, Pager } from '../parts.tsx';
 
 const limit = 20;
 const textLengthMax = 300;

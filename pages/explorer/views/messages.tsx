@@ -1,6 +1,6 @@
 /** Shows values, messages and their outcomes. */
 import { isRecord, parseJson } from '../../../protocol/json.ts';
-import { nameText, oneLine, Time, Value } from '../parts.tsx';
+import { nameText, oneLine, Time, Value } from '../components.tsx';
 import { claimedRequest, shownOutcome } from '../values.ts';
 
 /** A value with one field on each line. Fields that are the same in `other` are left out. */

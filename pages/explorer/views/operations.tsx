@@ -4,11 +4,11 @@ import type { DefinitionOutline } from '../../../node/definition/program.ts';
 import { devAccountCount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { visible } from '../../elements.ts';
+import { Card, nameText, Verified } from '../components.tsx';
 import { failureText, figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { useLoad } from '../load.tsx';
 import { node, useNetwork } from '../network.ts';
-import { Card, nameText, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 
 /** An empty field omits the input. */

@@ -1,10 +1,10 @@
 /** The page of the rows that begin with a prefix, such as those of one partition. */
 import { howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
+import { Card, nameText, Page, Pager, Verified } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { Card, nameText, Page, Pager, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import { RowGrid, rowCount } from './rows.tsx';
 import { TableLink } from './table-link.tsx';

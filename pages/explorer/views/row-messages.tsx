@@ -1,10 +1,10 @@
 /** The part of a row's history that only the node's journal has: the messages and edits for its key. */
 import { useState } from 'preact/hooks';
 import { howMany } from '../../../node/client/tables/text.ts';
+import { Account, Card, Grid, Time, Verified } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { Account, Card, Grid, Time, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import type { AddressedMessage, RowMessages } from '../workers/row-messages.ts';
 import { fields, Message, Outcome, SignatureHint } from './messages.tsx';

@@ -2,8 +2,8 @@
 import type { ComponentChildren } from 'preact';
 import type { TableView } from '../../../node/api-schema/table-views.ts';
 import { isRecord } from '../../../protocol/json.ts';
+import { Grid, nameText, Text, Value } from '../components.tsx';
 import { links } from '../links.ts';
-import { Grid, nameText, Text, Value } from '../parts.tsx';
 import { columnsOf } from '../values.ts';
 
 export const rowCount = 20;

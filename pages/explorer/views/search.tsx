@@ -4,12 +4,12 @@ import type { SearchResult } from '../../../node/api-schema/routes/explorer.ts';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { call } from '../../../node/client/http/json-request.ts';
 import { unhex } from '../../../protocol/bytes.ts';
+import { Account, Card, Grid, Id, nameText, oneLine, Page } from '../components.tsx';
 import { hasDefinition, outlineOf } from '../definitions.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { ask, transport, useNetwork } from '../network.ts';
-import { Account, Card, Grid, Id, nameText, oneLine, Page } from '../parts.tsx';
 
 export const search = (text: string) =>
   call(transport, routes.search, { query: { text } }, undefined);

@@ -13,11 +13,11 @@ import {
   reportedSplit,
 } from '../../../node/client/split/shapes.ts';
 import { batchText, howMany, stageText } from '../../../node/client/tables/text.ts';
+import { Card, Id, oneLine, Verified } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad, useRepeat } from '../load.tsx';
 import { transport } from '../network.ts';
-import { Card, Id, oneLine, Verified } from '../parts.tsx';
 import { perform } from '../start-worker.ts';
 import { Lanes } from './lanes.tsx';
 import { TableLink } from './table-link.tsx';

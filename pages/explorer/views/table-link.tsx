@@ -1,9 +1,9 @@
 /** What the pages of blocks, tables, versions and rows share about a table. */
 import { unhex } from '../../../protocol/bytes.ts';
+import { nameText } from '../components.tsx';
 import { links } from '../links.ts';
 import { useLoad } from '../load.tsx';
 import { ask } from '../network.ts';
-import { nameText } from '../parts.tsx';
 
 export const useTable = (address: string, isLive = false) =>
   useLoad(address, () => ask.table(unhex(address)!), isLive);

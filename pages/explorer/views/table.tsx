@@ -4,11 +4,6 @@ import { batchText, formatText, howMany, stageText } from '../../../node/client/
 import { controlText } from '../../../node/verifier/tables/control-text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
-import { useHasDefinition, useOutline } from '../definitions.ts';
-import { figure } from '../labels.ts';
-import { links } from '../links.ts';
-import { Loaded, type Loading, useLoad } from '../load.tsx';
-import { ask } from '../network.ts';
 import {
   Account,
   Accounts,
@@ -22,7 +17,12 @@ import {
   Page,
   Pager,
   Time,
-} from '../parts.tsx';
+} from '../components.tsx';
+import { useHasDefinition, useOutline } from '../definitions.ts';
+import { figure } from '../labels.ts';
+import { links } from '../links.ts';
+import { Loaded, type Loading, useLoad } from '../load.tsx';
+import { ask } from '../network.ts';
 import { perform } from '../start-worker.ts';
 import type { TableTasks } from '../workers/tables.ts';
 import { ActionFacts, transactionsOf } from './blocks.tsx';

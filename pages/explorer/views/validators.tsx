@@ -3,10 +3,10 @@ import { dissentTexts } from '../../../node/api-schema/dissent-view.ts';
 import { readinessTexts } from '../../../node/api-schema/readiness-text.ts';
 import type { EpochSeat, EpochView } from '../../../node/client/http/http.ts';
 import { visible } from '../../elements.ts';
+import { Account, Card, Facts, Grid, Page, Time } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { node, useNetwork } from '../network.ts';
-import { Account, Card, Facts, Grid, Page, Time } from '../parts.tsx';
 import { LimitsCard } from './limits.tsx';
 
 function changesOf({ key, joins, leaves }: EpochSeat, { motions }: EpochView): string {

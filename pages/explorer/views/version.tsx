@@ -5,11 +5,6 @@ import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
 import { batchText, endText, howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
-import { useHasDefinition } from '../definitions.ts';
-import { figure } from '../labels.ts';
-import { links } from '../links.ts';
-import { Loaded, useLoad, useRepeat } from '../load.tsx';
-import { ask } from '../network.ts';
 import {
   Account,
   Card,
@@ -24,7 +19,12 @@ import {
   Text,
   Time,
   Verified,
-} from '../parts.tsx';
+} from '../components.tsx';
+import { useHasDefinition } from '../definitions.ts';
+import { figure } from '../labels.ts';
+import { links } from '../links.ts';
+import { Loaded, useLoad, useRepeat } from '../load.tsx';
+import { ask } from '../network.ts';
 import { perform } from '../start-worker.ts';
 import { operationOf, shownOutcome } from '../values.ts';
 import { Calls } from './calls.tsx';

@@ -9,7 +9,7 @@ import { roundCountMax, type TableSize } from '../../table/encoding/rounds.ts';
 import { tableFailure } from '../../table/failure.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
 import { sizeOf, tableDepositOf } from './deposit.ts';
-import { splitGroup } from './group-split.ts';
+import { halveGroup } from './group-halves.ts';
 import { askForPlace } from './job-slots.ts';
 import { endGroup } from './order-outcomes.ts';
 import { countOwn, readyOrders, releaseOrders } from './order-queue.ts';
@@ -107,7 +107,7 @@ export function goOn(ledger: TaskLedger, run: UnstagedRun, size: TableSize, task
 export function endRun(ledger: TaskLedger, table: Uint8Array, outcome: RunResult): void {
   const run = tableStore(ledger.cursor).run(table).existing();
   if (!isGroup(run)) endBatch(ledger, table, run, outcome);
-  else if (outcome.kind === 'done' || !splitGroup(ledger, table, outcome.failure))
+  else if (outcome.kind === 'done' || !halveGroup(ledger, table, outcome.failure))
     endGroup(ledger, table, run, outcome);
   leaveRun(ledger, table);
 }

@@ -34,9 +34,9 @@ beforeAll(async () => {
   nodes = await machines.start([0, 1, 2, 3]);
   const scratch = `${machines.root}/api-scratch`;
   mkdirSync(scratch);
-  const { app, parts } = testApi({ node: nodes[0]!, executor: machines.executor, scratch });
+  const { app, deps } = testApi({ node: nodes[0]!, executor: machines.executor, scratch });
   const host = '127.0.0.1';
-  api = await startApi({ app, host, port: 0, allowRemote: false, log: parts.log });
+  api = await startApi({ app, host, port: 0, allowRemote: false, log: deps.log });
   place = newPlace();
 });
 afterAll(async () => {

@@ -69,8 +69,8 @@ beforeAll(async () => {
     ),
   );
   const node = nodes[0]!;
-  const { app, parts } = testApi({ node, executor, scratch });
-  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: parts.log });
+  const { app, deps } = testApi({ node, executor, scratch });
+  api = await startApi({ app, host: '127.0.0.1', port: 0, allowRemote: false, log: deps.log });
   peer = networks.create('stranger');
   await peer.start({
     judge: () => ({ verdict: 'ignore', code: 'NONE' }),

@@ -14,7 +14,7 @@ import {
   openSession,
   type TableAccount,
   tableAccountOf,
-  writerParts,
+  writerDeps,
 } from '../../../node/client/tables/tables.ts';
 import { openWriter, type TableWriter } from '../../../node/client/tables/writer/writer.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
@@ -97,7 +97,7 @@ async function counted<T>(work: () => Promise<T>) {
 
 /** Its clock stands still, so the load on this computer does not change the size of its orders. */
 const steadyWriter = (): TableWriter =>
-  openWriter({ ...writerParts(session, tables.address('bank'), {}), now: () => 0 });
+  openWriter({ ...writerDeps(session, tables.address('bank'), {}), now: () => 0 });
 
 const sendAll = (writer: TableWriter, messages: readonly TableMessage[]) =>
   Promise.all(

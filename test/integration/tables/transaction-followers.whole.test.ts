@@ -92,13 +92,13 @@ async function startSite(count: number) {
   };
   const serve = async (seat: number) => {
     const node = nodes[seat]!;
-    const { app, parts } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
+    const { app, deps } = testApi({ node, executor, scratch }, { stateProof: node.stateProof });
     const api = await startApi({
       app,
       host: '127.0.0.1',
       port: 0,
       allowRemote: false,
-      log: parts.log,
+      log: deps.log,
     });
     onTestFinished(() => api.stop());
     const url = api.address;

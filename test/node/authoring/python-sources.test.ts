@@ -13,7 +13,7 @@ import { programFromRecipe } from '../../../node/engines/python/program.ts';
 import {
   packRecipe,
   programRecipe,
-  type RecipeParts,
+  type RecipeInputs,
   recipeSources,
   sourceBytesMax,
 } from '../../../node/engines/python/recipe.ts';
@@ -101,7 +101,7 @@ test.each(['table', 'machine'])('a %s cannot use Python', async (kind) => {
     await expect(loadStepProgram(name, at)).rejects.toMatchObject({ code: 'PROGRAM_KIND' });
 });
 
-const partsWith = (...names: string[]): RecipeParts => ({
+const partsWith = (...names: string[]): RecipeInputs => ({
   entry: 'a.py',
   files: names.map((name) => ({ name, bytes: utf8('pass') })),
   manifest: defaultManifest,

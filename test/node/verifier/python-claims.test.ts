@@ -6,7 +6,7 @@ import { PythonError } from '../../../node/engines/python/error.ts';
 import { loaderSource } from '../../../node/engines/python/loader.ts';
 import type { PythonTools } from '../../../node/engines/python/receipt/no-tools.ts';
 import { readScriptRecipe } from '../../../node/engines/python/receipt/receipt.ts';
-import { packRecipe, type RecipeParts } from '../../../node/engines/python/recipe.ts';
+import { packRecipe, type RecipeInputs } from '../../../node/engines/python/recipe.ts';
 import { sourceVariable } from '../../../node/engines/python/release.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { readLinkedModules } from '../../../node/program/linked-modules.ts';
@@ -36,7 +36,7 @@ const copyOf = (bytes: Uint8Array) => moduleSource({ name: 'mine', bytes });
 const failing = (code: PythonError['detail']['code']) => () =>
   Promise.reject(new PythonError({ code, message: code }));
 
-const parts: RecipeParts = {
+const parts: RecipeInputs = {
   entry: 'main.py',
   files: sideFilesOf({ 'main.py': source }),
   manifest: { abi: 1, name: 'main', version: '1', cut: { kind: 'lines' } },
@@ -211,7 +211,7 @@ describe('the report', () => {
     expect(rows.at(-1)).toMatchObject({ role: 'file', status });
   });
 
-  test.each<[Partial<RecipeParts>, boolean]>([
+  test.each<[Partial<RecipeInputs>, boolean]>([
     [{}, false],
     [{ form: { kind: 'rows-2' } }, false],
     [{ form: { kind: 'text' } }, true],

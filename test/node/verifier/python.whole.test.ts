@@ -41,7 +41,7 @@ import {
 import {
   linkScript,
   linkStandIn,
-  type ScriptParts,
+  type ScriptContents,
   scriptVariants,
   settingSizes,
   tailOf,
@@ -117,7 +117,7 @@ async function command(line: string) {
   return runWords(commands, line.split(' '), { directory });
 }
 
-async function linked(parts: ScriptParts): Promise<Uint8Array> {
+async function linked(parts: ScriptContents): Promise<Uint8Array> {
   return withEngine(await linkStandIn(parts, modules), await linkedEngine(variantOf(parts), {}));
 }
 

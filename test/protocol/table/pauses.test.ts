@@ -2,7 +2,7 @@
 // Method: count the rules that work reaches between two requests to its host, such as parsed values (Z2)
 // and hashed branches (Z102). Compare the functions that pause with those that do not.
 import { afterEach, expect, test, vi } from 'vitest';
-import type { ApiParts } from '../../../node/validator/api/dependencies.ts';
+import type { ApiDeps } from '../../../node/validator/api/dependencies.ts';
 import { hasPage, tableReader } from '../../../node/validator/api/table-pages.ts';
 import { observeMarks } from '../../../protocol/assert.ts';
 import { sameBytes, utf8 } from '../../../protocol/bytes.ts';
@@ -141,7 +141,7 @@ test('a witness is checked with pauses', () => {
 test('the API lists the pages of deep keys with pauses, and finds the changed ones', async () => {
   const pages = pagesOfOutline(deep);
   expect([...deep.pacedPieces(outlineQuery)].length).toBeGreaterThan(pages.length / 1_024);
-  const node = { tables: { openTrie: async () => deep } } as unknown as ApiParts['node'];
+  const node = { tables: { openTrie: async () => deep } } as unknown as ApiDeps['node'];
   const listed = await tableReader(node)
     .of({ root: deepRoot })
     .pages({ table: deepRoot, root: deepRoot }, new AbortController().signal);

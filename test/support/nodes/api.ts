@@ -3,7 +3,7 @@
 import { z } from 'zod';
 import type { Executor } from '../../../node/base/interfaces.ts';
 import { type App, createApi } from '../../../node/validator/api/app.ts';
-import type { ApiEvent, ApiParts } from '../../../node/validator/api/dependencies.ts';
+import type { ApiDeps, ApiEvent } from '../../../node/validator/api/dependencies.ts';
 import type { StreamLimits } from '../../../node/validator/api/events.ts';
 import type { AnwansiNode } from '../../../node/validator/runtime/node-interface.ts';
 
@@ -12,11 +12,11 @@ type Lent = { node: AnwansiNode; executor: Executor; scratch: string };
 /** An API over a real node, with stubs for its other dependencies. `events` collects its log. */
 export function testApi(
   lent: Lent,
-  different: Partial<ApiParts> = {},
+  different: Partial<ApiDeps> = {},
   streams: Partial<StreamLimits> = {},
 ) {
   const events: ApiEvent[] = [];
-  const parts: ApiParts = {
+  const deps: ApiDeps = {
     ...lent,
     software: 'anwansi test',
     peers: () => [],
@@ -29,8 +29,8 @@ export function testApi(
     log: (event) => events.push(event),
     ...different,
   };
-  const app = createApi(parts, { streams });
-  return { app, parts, events };
+  const app = createApi(deps, { streams });
+  return { app, deps, events };
 }
 
 /** Sends a request as a local program would. */

@@ -1,7 +1,7 @@
 /** Starts a development network in the test's own process, with an HTTP API on its first node. */
 import { randomBytes } from 'node:crypto';
 import type { App } from '../../../node/validator/api/app.ts';
-import type { ApiParts } from '../../../node/validator/api/dependencies.ts';
+import type { ApiDeps } from '../../../node/validator/api/dependencies.ts';
 import { type Listening, startApi } from '../../../node/validator/api/server.ts';
 import {
   type Embedded,
@@ -15,7 +15,7 @@ export type ServedApi = { readonly url: string; readonly app: App };
 export type TestNetwork = Embedded &
   ServedApi & {
     /** Starts a further API, such as one with a token or on another node. It stops with the network. */
-    readonly serve: (different?: Partial<ApiParts>) => Promise<ServedApi>;
+    readonly serve: (different?: Partial<ApiDeps>) => Promise<ServedApi>;
   };
 
 /** By default, the network has four honest validators, the default rules and a new id. */
@@ -29,12 +29,12 @@ export async function startTestNetwork(
 
   const serve: TestNetwork['serve'] = async (different = {}) => {
     const { node = nodes[0]! } = different;
-    const { app, parts } = testApi(
+    const { app, deps } = testApi(
       { node, executor, scratch },
       { stateProof: node.stateProof, ...different },
     );
     const address = { host: '127.0.0.1', port: 0, allowRemote: false };
-    const server = await startApi({ ...address, app, log: parts.log });
+    const server = await startApi({ ...address, app, log: deps.log });
     servers.push(server);
     return { url: server.address, app };
   };

@@ -14,15 +14,18 @@ const folders = {
   blobs: 'blobs/',
   rest: '',
 };
-export type DiskPart = keyof typeof folders;
-export const diskParts = Object.keys(folders) as DiskPart[];
+export type DiskFolder = keyof typeof folders;
+export const diskParts = Object.keys(folders) as DiskFolder[];
 
 /** Sizes are in bytes. `live` is the memory that a garbage collection leaves. */
 export type Usage = ChainSample &
-  Record<DiskPart | 'live' | 'resident', number> & { readonly height: number };
+  Record<DiskFolder | 'live' | 'resident', number> & { readonly height: number };
 
-async function diskOf(directory: string): Promise<Record<DiskPart, number>> {
-  const bytes = Object.fromEntries(diskParts.map((part) => [part, 0])) as Record<DiskPart, number>;
+async function diskOf(directory: string): Promise<Record<DiskFolder, number>> {
+  const bytes = Object.fromEntries(diskParts.map((part) => [part, 0])) as Record<
+    DiskFolder,
+    number
+  >;
   for (const entry of await readdir(directory, { recursive: true, withFileTypes: true })) {
     if (!entry.isFile()) continue;
     const path = join(entry.parentPath, entry.name);

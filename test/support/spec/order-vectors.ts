@@ -3,7 +3,7 @@ import { attemptTag } from '../../../node/client/tables/write/ids.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
-import { splitGroup } from '../../../protocol/ledger/tables/group-split.ts';
+import { halveGroup } from '../../../protocol/ledger/tables/group-halves.ts';
 import { orderFee } from '../../../protocol/ledger/tables/order-outcomes.ts';
 import {
   appendOrder,
@@ -78,10 +78,10 @@ function splitVectors(): Vectors {
         const result = results === null ? null : { results: new Array(results) };
         store.group().set({ orders, result } as unknown as RunningGroup);
         const ledger = { cursor, rules, height } as TaskLedger;
-        const isSplit = splitGroup(ledger, table, { ...tableFailure(code), detail: reason });
+        const isHalved = halveGroup(ledger, table, { ...tableFailure(code), detail: reason });
         return {
           group: orders.map(({ tag }) => tag),
-          queue: isSplit
+          queue: isHalved
             ? queuedOrders(store).map(({ tag, half = null }) => ({ tag, half }))
             : null,
         };

@@ -155,7 +155,7 @@ export type LawStatus = {
 };
 
 /** The files that the check writes are removed at its end. */
-export type LawCheckParts = LocalSandbox & {
+export type LawCheckDeps = LocalSandbox & {
   readonly remembered: ReportCache;
   /**
    * Called when a law is broken, before its counterexample is shrunk within {@link shrinkMsMax}.
@@ -186,7 +186,7 @@ export async function lawsBefore(
     signal,
     onStart,
     broke: onBroken = () => {},
-  }: LawCheckParts,
+  }: LawCheckDeps,
 ): Promise<LawStatus | null> {
   const cid = nameBlob(program.bytes).cid as Cid;
   const passed = new TextEncoder().encode(parameters);

@@ -9,11 +9,11 @@ export type BatchCost = TransitionCostView & {
   readonly total: string;
 };
 
-type CostPart = Exclude<keyof BatchCost, 'total'>;
-export type CostParts = Readonly<Record<CostPart, bigint | string>>;
+type CostItem = Exclude<keyof BatchCost, 'total'>;
+export type CostItems = Readonly<Record<CostItem, bigint | string>>;
 
-export function sumOfCosts(costs: readonly CostParts[]): BatchCost {
-  const sum = (...parts: CostPart[]): string =>
+export function sumOfCosts(costs: readonly CostItems[]): BatchCost {
+  const sum = (...parts: CostItem[]): string =>
     `${total(costs.flatMap((cost) => parts.map((part) => BigInt(cost[part]))))}`;
   return {
     total: sum('transaction', 'queue', 'jobs', 'deposit'),

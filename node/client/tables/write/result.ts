@@ -34,7 +34,7 @@ import {
   type TableRefusal,
 } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import { type BatchCost, type CostParts, sumOfCosts } from './batch-cost.ts';
+import { type BatchCost, type CostItems, sumOfCosts } from './batch-cost.ts';
 import { type BatchTicket, followBatch } from './follow.ts';
 
 declare module '../../../verifier/tables/error.ts' {
@@ -177,7 +177,7 @@ export async function costOf(
   table: Uint8Array,
   attempts: readonly BatchAttempt[],
 ): Promise<BatchCost | null> {
-  const costs: CostParts[] = [];
+  const costs: CostItems[] = [];
   for (const { proved, price } of attempts) {
     if (price === null) return null;
     const own = proved.order?.cost;

@@ -91,7 +91,7 @@ type PackOptions = Pick<
 > &
   Pick<TransitionOptions, 'signal' | 'tickets'>;
 
-export type WriterParts = {
+export type WriterDeps = {
   /** Whether the network has large orders, and the table's number of pages, as far as is known. */
   readonly isLarge: () => boolean;
   readonly pages: () => number;
@@ -134,7 +134,7 @@ type SizedPack = { readonly pack: WriterPack; readonly fuelMin?: number | undefi
 
 /** What a writer has learned, and what it has under way. */
 export type WriterState = {
-  readonly parts: WriterParts;
+  readonly deps: WriterDeps;
   readonly queue: Deque<QueuedMessage>;
   /** The parts of failed packs. They go before the queue. */
   readonly resends: Deque<SizedPack>;
@@ -155,8 +155,8 @@ export type WriterState = {
 
 /** Sends the next pack. Returns false if there is none, or if it has to wait. */
 export function startPack(writer: WriterState): boolean {
-  const { parts, queue, resends, running, window, backlog } = writer;
-  const isLarge = parts.isLarge();
+  const { deps, queue, resends, running, window, backlog } = writer;
+  const isLarge = deps.isLarge();
   const size = isLarge ? writer.large : writer.small;
   const bytesMax = isLarge ? Math.min(largeOrderLimits.bytes, window.orderBytes()) : orderBytesMax;
   if (writer.abandoned.hasOverdue()) {
@@ -166,7 +166,7 @@ export function startPack(writer: WriterState): boolean {
   trimQueue(queue, (message) => isWanted(writer, message));
   if (running.all >= writerOrderCountMax) return false;
   // A group that draws a stopped validator misses its deadline anyway, so it should be full.
-  const isSeatDown = parts.isSeatDown?.() === true;
+  const isSeatDown = deps.isSeatDown?.() === true;
   const keepsUp = backlog.hasRoom() || isSeatDown;
   const hasRoom = running.places < placeCountMax && window.hasRoom(bytesMax) && keepsUp;
   if (isLarge && !hasRoom) return false;
@@ -235,11 +235,11 @@ function checkAbandoned({ queue, resends, abandoned, running, schedule }: Writer
 
 /** Gives each message of a pack its outcome, or arranges for it to be sent again. */
 async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack): Promise<void> {
-  const { parts, large, failures } = writer;
+  const { deps, large, failures } = writer;
   const pack = given.filter((message) => isWanted(writer, message));
   const { length: count } = pack;
   if (count === 0) return;
-  const isLarge = parts.isLarge();
+  const isLarge = deps.isLarge();
   const size = isLarge ? large : writer.small;
   const bytes = joinBytes(pack.map(({ line }) => line));
   const fuel = Math.max(fuelMin ?? 0, large.fuel());
@@ -247,7 +247,7 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
   const isSmall = !isLarge || (fitsSmall && fuelMin === undefined);
   const fuelMax = isSmall ? undefined : declaredFuel(count, fuel);
   // Declared fuel lengthens the deadline that a group with a stopped validator has to wait out.
-  const isLean = isLarge && isSmall && writer.mayBeLean && parts.isSeatDown?.() === true;
+  const isLean = isLarge && isSmall && writer.mayBeLean && deps.isSeatDown?.() === true;
   // Without a price, a receipt does not show the fuel.
   let used = count * fuel;
   const onFuel = (measured: number): void => {
@@ -258,7 +258,7 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
     size.succeeded(count, applied.messages);
     large.measured(count, used);
     failures.ended(count, false);
-    await report(parts, pack, applied);
+    await report(deps, pack, applied);
   } catch (error) {
     const wasTooLean = isLean && isLimitOfTransactions(error);
     if (wasTooLean) writer.mayBeLean = false;
@@ -325,7 +325,7 @@ function takePack(
 
 /** Stops waiting for the order once all of its callers have. */
 async function sendPack(
-  { parts, running, window, backlog, abandoned, overload, schedule }: WriterState,
+  { deps, running, window, backlog, abandoned, overload, schedule }: WriterState,
   pack: WriterPack,
   bytes: Uint8Array,
   options: Pick<PackOptions, 'fuelMax' | 'isLean' | 'onFuel'>,
@@ -338,7 +338,7 @@ async function sendPack(
     stop?.abort();
   };
   for (const message of pack) message.leaveOrder = leaveOrder;
-  const isLarge = parts.isLarge();
+  const isLarge = deps.isLarge();
   const hints = hintsOfPack(pack);
   const places = isLarge ? placesOf({ lines: bytes, hints }) : 1;
   const leave = isLarge && bytes.length > unpacedBytesMax ? window.enter(bytes.length) : null;
@@ -350,7 +350,7 @@ async function sendPack(
   let isApplied = false;
   running.places += places;
   try {
-    const applied = await parts.apply(bytes, pack.length, {
+    const applied = await deps.apply(bytes, pack.length, {
       ...options,
       hints,
       concurrentCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
@@ -385,7 +385,7 @@ function isWorthSplitting(error: unknown): error is TableError {
 }
 
 async function report(
-  { outcomesOf, withSources, signal }: WriterParts,
+  { outcomesOf, withSources, signal }: WriterDeps,
   pack: WriterPack,
   applied: AppliedBatch,
 ): Promise<void> {

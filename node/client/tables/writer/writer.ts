@@ -18,12 +18,12 @@ import {
   type QueuedMessage,
   startPack,
   type WriteOutcome,
-  type WriterParts,
+  type WriterDeps,
   type WriterState,
 } from './packs.ts';
 import { sendWindow } from './send-window.ts';
 
-export type { WriteOutcome, WriterParts };
+export type { WriteOutcome, WriterDeps };
 
 /** The number of unsent messages from which `ready` waits, by the size of the network's orders. */
 const queuedCountMax = { small: 4_096, large: 16_384 };
@@ -53,18 +53,18 @@ export type TableWriter = {
   readonly close: () => Promise<void>;
 };
 
-export function openWriter(parts: WriterParts): TableWriter {
-  const { now = () => performance.now() } = parts;
+export function openWriter(deps: WriterDeps): TableWriter {
+  const { now = () => performance.now() } = deps;
   const writer: WriterState = {
-    parts,
+    deps,
     queue: new Deque(),
     resends: new Deque(),
     small: orderSize(),
-    large: largeSize(parts.pages),
+    large: largeSize(deps.pages),
     failures: failureRate(),
     window: sendWindow(now),
     backlog: writerBacklog(now),
-    abandoned: abandonedOrders(parts.isQueued, now),
+    abandoned: abandonedOrders(deps.isQueued, now),
     overload: overloadGuard(now),
     running: { all: 0, partial: 0, trials: 0, places: 0, checks: 0 },
     mayBeLean: true,
@@ -76,7 +76,7 @@ export function openWriter(parts: WriterParts): TableWriter {
   let isClosed = false;
 
   const isReady = (): boolean =>
-    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && parts.isLarge());
+    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && deps.isLarge());
   const pump = (): void => {
     isScheduled = false;
     for (let hasStarted = true; hasStarted; ) hasStarted = startPack(writer);
@@ -98,12 +98,11 @@ export function openWriter(parts: WriterParts): TableWriter {
     checkCall('writer.send', options);
     const { key, message } = Object(given);
     const line = bytesOfLines([checkedLine(key, message, 1)]);
-    const { timeoutMs = parts.deadline?.timeoutMs, signal = parts.deadline?.signal } =
-      options ?? {};
+    const { timeoutMs = deps.deadline?.timeoutMs, signal = deps.deadline?.signal } = options ?? {};
     checkDeadline({ timeoutMs });
     schedule();
     const content = { line, hint: hintByte(options?.hint) };
-    return queueMessage(parts, queue, content, { timeoutMs, signal }, now());
+    return queueMessage(deps, queue, content, { timeoutMs, signal }, now());
   };
   const waitFor = (event: keyof typeof waiting): Promise<void> =>
     new Promise((resolve) => {
@@ -128,7 +127,7 @@ export function openWriter(parts: WriterParts): TableWriter {
 
 /** Puts a message into the queue, and returns its outcome. */
 function queueMessage(
-  { explain }: WriterParts,
+  { explain }: WriterDeps,
   queue: Deque<QueuedMessage>,
   { line, hint }: Pick<QueuedMessage, 'line' | 'hint'>,
   deadline: WriteDeadline,

@@ -36,14 +36,14 @@ import {
   isPacked,
   type LinkedScript,
   linkStandIn,
-  type ScriptParts,
+  type ScriptContents,
   tailOf,
   variantOf,
 } from '../script-layout.ts';
 import { prefixPins } from './pins.ts';
 import { pinOf, summarizePrefix, summaryBytesMax } from './prefix.ts';
 
-export type ScriptRecipe = ScriptParts & { readonly summary: Uint8Array };
+export type ScriptRecipe = ScriptContents & { readonly summary: Uint8Array };
 
 export const scriptRecipeCodec = codec<ScriptRecipe>(
   'script recipe',

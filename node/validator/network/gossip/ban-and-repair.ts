@@ -6,7 +6,7 @@ import { type NetworkLog, watchGraceMs, watchMissCountMax, watchMs } from '../li
 import type { BanList } from '../peers/expiring-peer-list.ts';
 import { scoreThresholds } from './gossip.ts';
 
-export type WatchdogParts = {
+export type WatchdogDeps = {
   readonly host: Libp2p;
   readonly score: (peer: string) => number;
   /** Whether the gossip library considers its streams with a peer open in both directions. */
@@ -28,15 +28,15 @@ export type WatchdogParts = {
  * the peer seems connected but gets nothing. Also, a peer that was too busy to identify itself is
  * not asked again. Closing the connection solves both, because it is redialled at once.
  */
-export function startWatchdog(parts: WatchdogParts): Watchdog {
+export function startWatchdog(deps: WatchdogDeps): Watchdog {
   const misses = new Map<string, number>();
   let lookedMs = performance.now();
   const timer = setInterval(() => {
     const isLate = performance.now() - lookedMs > 1.5 * watchMs;
     lookedMs = performance.now();
-    look(parts, misses, isLate);
+    look(deps, misses, isLate);
   }, watchMs);
-  return { ban: (peer) => ban(parts, peer), stop: () => clearInterval(timer) };
+  return { ban: (peer) => ban(deps, peer), stop: () => clearInterval(timer) };
 }
 
 export type Watchdog = {
@@ -48,7 +48,7 @@ export type Watchdog = {
   readonly stop: () => void;
 };
 
-function ban({ host, knows, bans, score, log }: WatchdogParts, peer: string): void {
+function ban({ host, knows, bans, score, log }: WatchdogDeps, peer: string): void {
   if (knows(peer) || bans.has(peer)) return;
   mark('W25');
   bans.add(peer);
@@ -63,15 +63,15 @@ function ban({ host, knows, bans, score, log }: WatchdogParts, peer: string): vo
  * @param isLate - Whether this process was too busy to check on time, in which case peers may only
  *   appear to be silent.
  */
-function look(parts: WatchdogParts, misses: Map<string, number>, isLate: boolean): void {
-  const { host, bans, log } = parts;
+function look(deps: WatchdogDeps, misses: Map<string, number>, isLate: boolean): void {
+  const { host, bans, log } = deps;
   const peers = new Set<string>();
   for (const id of host.getPeers()) {
     const peer = id.toString();
     peers.add(peer);
-    if (parts.score(peer) < scoreThresholds.graylistThreshold) ban(parts, peer);
+    if (deps.score(peer) < scoreThresholds.graylistThreshold) ban(deps, peer);
     if (bans.has(peer)) continue;
-    const alive = parts.isHere(peer) && parts.gossips(peer) && flows(host.getConnections(id));
+    const alive = deps.isHere(peer) && deps.gossips(peer) && flows(host.getConnections(id));
     const isFine = alive || isLate || isYoung(host.getConnections(id));
     const missCount = isFine ? 0 : (misses.get(peer) ?? 0) + 1;
     misses.set(peer, missCount);
@@ -82,7 +82,7 @@ function look(parts: WatchdogParts, misses: Map<string, number>, isLate: boolean
     void hangUp(host, peer);
   }
   for (const peer of misses.keys()) if (!peers.has(peer)) misses.delete(peer);
-  parts.alsoDo();
+  deps.alsoDo();
 }
 
 /** Closes all connections to a peer; aborts them if it does not cooperate. */

@@ -92,7 +92,7 @@ type GateFrame = CodecOf<typeof frameCodec>;
 type FrameOf<Kind> = Extract<GateFrame, { readonly kind: Kind }>;
 type KeyProof = FrameOf<'hello'>['proof'];
 
-export type GateParts = {
+export type GateDeps = {
   readonly gate: NetworkGate;
   readonly network: Uint8Array;
   /** Reports a refusal by either side. `role` is set if ours was for that role. */
@@ -112,7 +112,7 @@ export function isAdmitted(role: PeerRole): role is 'member' | 'guest' {
 
 export function withGate<Components extends { readonly peerId: PeerId }>(
   make: (components: Components) => ConnectionEncrypter,
-  parts: GateParts,
+  deps: GateDeps,
 ): (components: Components) => ConnectionEncrypter {
   return (components) => {
     const inner = make(components);
@@ -125,7 +125,7 @@ export function withGate<Components extends { readonly peerId: PeerId }>(
           maxDataLength: isDialer ? frameCodec.bytesMax : dialerFrameBytesMax,
         });
         const link: GateLink = {
-          ...parts,
+          ...deps,
           self: components.peerId.toString(),
           peer: remotePeer.toString(),
           address: 'remoteAddr' in raw ? String(raw.remoteAddr) : '',
@@ -149,7 +149,7 @@ export function withGate<Components extends { readonly peerId: PeerId }>(
   };
 }
 
-type GateLink = GateParts & {
+type GateLink = GateDeps & {
   readonly self: string;
   readonly peer: string;
   readonly address: string;

@@ -19,7 +19,7 @@ import { ProtocolError } from '../../../../protocol/errors.ts';
 import type { Duty } from '../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../protocol/replica/input.ts';
 import { rotation } from '../../../base/fair-queue.ts';
-import { type LaneParts, runLane } from './execute.ts';
+import { type LaneDeps, runLane } from './execute.ts';
 
 /** Maximum concurrent lanes per node. Each may hold the hashes of a million items in memory. */
 export const laneCountMax = 8;
@@ -48,8 +48,8 @@ export type Duties = {
   readonly stop: () => Promise<void>;
 };
 
-export type DutiesParts = {
-  readonly lane: (duty: Duty) => LaneParts;
+export type DutiesDeps = {
+  readonly lane: (duty: Duty) => LaneDeps;
   readonly finished: (key: string, outcome: LaneOutcome) => void;
   /** Called with unexpected errors, such as a full disk. */
   readonly failed: (reason: unknown) => void;
@@ -64,7 +64,7 @@ type Running = { readonly stop: AbortController; readonly done: Promise<void> };
  * Creates an empty lane scheduler. Lanes beyond the concurrency limit are queued, and the least recently
  * served job goes next, so a job with many lanes does not hold up other jobs.
  */
-export function startDuties({ lane, finished, failed, ...limits }: DutiesParts): Duties {
+export function startDuties({ lane, finished, failed, ...limits }: DutiesDeps): Duties {
   const { countMax = laneCountMax, waitingCountMax = waitingLaneCountMax } = limits;
   const running = new Map<string, Running>();
   /** Aborted lanes that have not finished yet. They occupy a slot until they do. */

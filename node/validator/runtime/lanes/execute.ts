@@ -30,7 +30,7 @@ import { runInSlices } from '../../../base/async.ts';
 import type { Executor, ItemSource, SubtaskRun } from '../../../base/interfaces.ts';
 import type { KeptOutputs } from '../../storage/blobs/kept-outputs.ts';
 import type { DoneOutcome, LaneJournal } from '../../storage/lane-journal.ts';
-import { runTableTask, type TableLaneParts, tableTaskOf } from '../../tables/lane.ts';
+import { runTableTask, type TableLaneDeps, tableTaskOf } from '../../tables/lane.ts';
 import { runLedgerTask } from '../machines/turns.ts';
 import { laneFold } from './fold.ts';
 import { mindsOrder, sampleValues } from './order-check.ts';
@@ -43,12 +43,12 @@ import {
   type ItemSupply,
   openSupply,
   type Supply,
-  type SupplyParts,
+  type SupplyDeps,
   supplyItems,
 } from './supply.ts';
 
 /** What a lane needs from its node in order to run. */
-export type LaneParts = SupplyParts & {
+export type LaneDeps = SupplyDeps & {
   readonly executor: Executor;
   /** Records the lane's progress; absent if it could not be used after a restart. */
   readonly journal?: LaneJournal | undefined;
@@ -61,7 +61,7 @@ export type LaneParts = SupplyParts & {
   /** Starts the transcript of the seat's work; absent unless the rules can ask the seat to open it. */
   readonly startTranscript?: (saltKey: Uint8Array) => TranscriptWriter;
   /** Absent if no table lanes are run. */
-  readonly tables?: TableLaneParts;
+  readonly tables?: TableLaneDeps;
   /** Falsifies the reported result, for a seat that simulates a dishonest validator. */
   readonly lie: boolean;
   /** Called for a program whose result depends on the order of values; null disables that check. */
@@ -78,14 +78,14 @@ export type LaneParts = SupplyParts & {
  */
 export async function runLane(
   duty: Duty,
-  parts: LaneParts,
+  deps: LaneDeps,
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   const ended = new AbortController();
   const either = AbortSignal.any([signal, ended.signal]);
-  const supply = openSupply(duty, parts, either);
+  const supply = openSupply(duty, deps, either);
   try {
-    return await execute(duty, parts, supply, either);
+    return await execute(duty, deps, supply, either);
   } catch (error) {
     if (error instanceof Abstention) return { kind: 'local', class: error.reason };
     throw error;
@@ -97,35 +97,30 @@ export async function runLane(
 
 async function execute(
   duty: Duty,
-  parts: LaneParts,
+  deps: LaneDeps,
   supply: Supply,
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   const { job } = duty.signed;
   const tableTask = tableTaskOf(duty);
   if (tableTask !== null)
-    return runTableTask(
-      duty,
-      tableTask,
-      { ...parts, ...parts.tables!, bring: supply.bring },
-      signal,
-    );
+    return runTableTask(duty, tableTask, { ...deps, ...deps.tables!, bring: supply.bring }, signal);
   const programPath = await bringProgram(
     job,
-    { ...parts, bring: supply.bringFile },
+    { ...deps, bring: supply.bringFile },
     signal,
     hex(duty.job),
   );
   if (duty.task !== undefined)
-    return runLedgerTask(duty, { ...parts, ...supply, programPath, signal });
-  const cids = await itemCids(duty, parts, supply, signal);
+    return runLedgerTask(duty, { ...deps, ...supply, programPath, signal });
+  const cids = await itemCids(duty, deps, supply, signal);
   const items = itemCount(job);
   const turn = hex(duty.job);
   const rationed = duty.isRationed ? { isRationed: duty.isRationed } : {};
   const fuel = { item: job.fuelItem, combine: job.fuelCombine, ...rationed };
-  const writer = parts.startTranscript?.(duty.saltKey) ?? null;
-  const fold = laneFold(programPath, duty, parts.executor, signal);
-  const keepOutput = parts.outputs && (await laneOutputs(programPath, duty.job, parts.outputs));
+  const writer = deps.startTranscript?.(duty.saltKey) ?? null;
+  const fold = laneFold(programPath, duty, deps.executor, signal);
+  const keepOutput = deps.outputs && (await laneOutputs(programPath, duty.job, deps.outputs));
   const leaves: LaneLeaf[] = [];
   // Nobody can predict which values are folded again, or in which order.
   const random = stream(new Uint8Array(randomBytes(32)));
@@ -136,9 +131,9 @@ async function execute(
     cids === null
       ? {
           sources: (at) => runYielding(generatedSources(rangeOf(at)), signal),
-          executor: parts.executor,
+          executor: deps.executor,
         }
-      : supplyItems(duty, parts, supply, { cids, subtasks: subtasks.length, rangeOf }, signal);
+      : supplyItems(duty, deps, supply, { cids, subtasks: subtasks.length, rangeOf }, signal);
   const { beacon, wave, seat } = duty;
   const seedOf = (at: number) =>
     noiseSeed({ beacon, job: duty.job, subtask: subtasks[at]!, wave, seat });
@@ -168,30 +163,30 @@ async function execute(
     }
     await fold.add(outcome);
     const used = outcome.spent.used ?? outcome.mapFuel;
-    parts.progress(duty.key, end - first, used);
+    deps.progress(duty.key, end - first, used);
   };
-  for await (const outcome of parts.journal?.replay() ?? [])
+  for await (const outcome of deps.journal?.replay() ?? [])
     await take(leaves.length, await planOf(leaves.length), outcome);
   const rest = { first: leaves.length, count: subtasks.length, prepare };
   for await (const { at, plan, outcome } of runSubtasks(executor, rest, signal)) {
     if (outcome.kind === 'local') throw new Abstention(outcome.class);
     supply.release(at);
-    await parts.journal?.add(outcome);
+    await deps.journal?.add(outcome);
     await take(at, plan, outcome);
   }
   const { value, mapFuel, hasFailed } = await fold.end();
   if (hasFailed) leaves.push(laneFoldFailure(duty.lanes));
-  if (value !== null && parts.refused !== null) {
+  if (value !== null && deps.refused !== null) {
     const again = (values: readonly Uint8Array[], fuelMax: bigint) => {
       const limits = { ...foldFuelOf(job), fold: fuelMax < job.fuelFold ? fuelMax : job.fuelFold };
-      return parts.executor.fold(programPath, values, limits, signal, turn);
+      return deps.executor.fold(programPath, values, limits, signal, turn);
     };
     if (await mindsOrder({ sample, value, fuel: mapFuel }, again, random)) {
-      parts.refused(job.program);
+      deps.refused(job.program);
       throw new Abstention('lawless');
     }
   }
-  return finish(parts, writer, { leaves, mapFuel }, value, signal);
+  return finish(deps, writer, { leaves, mapFuel }, value, signal);
 }
 
 /** Runs long work while yielding to the event loop. An aborted lane abstains as `killed`. */
@@ -206,7 +201,7 @@ async function runYielding<T>(work: Resumable<T>, signal: AbortSignal): Promise<
 
 async function itemCids(
   duty: Duty,
-  parts: LaneParts,
+  deps: LaneDeps,
   { bring }: Supply,
   signal: AbortSignal,
 ): Promise<PackedList | null> {
@@ -214,7 +209,7 @@ async function itemCids(
   if (input.kind === 'generated') return null;
   const cid = listCid(input.root);
   await bring(cid, listBlobBytesMax);
-  const bytes = await parts.blobs.read(cid);
+  const bytes = await deps.blobs.read(cid);
   const cids = bytes === null ? null : await runYielding(readListStretches(cid, bytes), signal);
   // If the list's length differs from the signed length, the signed items cannot exist anywhere.
   if (cids === null || cids.count !== input.items) throw new Abstention('unavailable');
@@ -231,7 +226,7 @@ function* generatedSources({ first, end }: ItemRange): Resumable<readonly ItemSo
 }
 
 async function finish(
-  { blobs, keep, lie }: LaneParts,
+  { blobs, keep, lie }: LaneDeps,
   writer: TranscriptWriter | null,
   { leaves, mapFuel }: { readonly leaves: readonly LaneLeaf[]; readonly mapFuel: bigint },
   honest: Uint8Array | null,

@@ -12,7 +12,7 @@ import { awaitedPollMs, peersFrom } from '../../network/fetch/peer-choice.ts';
 import type { PeerSeats } from '../../network/peers/seat-peers.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { type LanePartners, lanePartners } from './partners.ts';
-import type { SupplyParts } from './supply.ts';
+import type { SupplyDeps } from './supply.ts';
 
 /** Maximum retries of a batch fetch per lane after peers have failed. */
 const batchRetryCountMax = 2;
@@ -22,7 +22,7 @@ const introductionMs = 2_000;
 const sharedItemCountMin = 4;
 const prefetchCountMax = 3;
 
-export type FetchParts = {
+export type FetchDeps = {
   readonly network: Network;
   readonly blobs: Blobs;
   readonly peerSeats: PeerSeats;
@@ -32,9 +32,9 @@ export type FetchParts = {
 };
 
 export function laneFetches(
-  { network, blobs: store, peerSeats, ownKey, origin }: FetchParts,
+  { network, blobs: store, peerSeats, ownKey, origin }: FetchDeps,
   { signed: { job }, lanes, partners: keys = [] }: Duty,
-): Required<Pick<SupplyParts, 'fetch' | 'fetchAll' | 'prefetch'>> {
+): Required<Pick<SupplyDeps, 'fetch' | 'fetchAll' | 'prefetch'>> {
   const items = Math.ceil(itemCount(job) / lanes);
   const laneMs = job.slowItemMs * items;
   const unfit = new Set<string>();

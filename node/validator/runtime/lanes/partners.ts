@@ -19,7 +19,7 @@ const lagMsMax = 2_000;
 /** Fewer bytes do not count as progress, because the answer `absent` has bytes too. */
 const progressBytesMin = 4_096;
 
-export type PartnerParts = {
+export type PartnerDeps = {
   readonly network: Pick<Network, 'line'>;
   readonly origin: string;
   readonly ownKey: Uint8Array;
@@ -37,10 +37,10 @@ export type LanePartners = {
   readonly waitFor: (source: string) => () => boolean;
 };
 
-export function lanePartners(parts: PartnerParts): LanePartners {
-  const { network, origin, ownKey, itemMs, laneMs } = parts;
+export function lanePartners(deps: PartnerDeps): LanePartners {
+  const { network, origin, ownKey, itemMs, laneMs } = deps;
   const sources = new Map([[origin, ownKey]]);
-  for (const [peer, key] of parts.partners)
+  for (const [peer, key] of deps.partners)
     if (peer !== origin && !isRoute(peer)) sources.set(peer, unhex(key)!);
   const late = new Set<string>();
   /** Half of the commit window, which leaves time to fetch the rest from the origin. */

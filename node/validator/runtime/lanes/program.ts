@@ -13,7 +13,7 @@ const admitted = recent<true>(1_024);
 /** The size of each program, by its content id. */
 const sizes = recent<number>(1_024);
 
-type ProgramParts = {
+type ProgramDeps = {
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
   readonly executor: Pick<Executor, 'admit'>;
 };
@@ -26,7 +26,7 @@ type ProgramParts = {
  */
 export async function bringProgram(
   { program, programBytes, rewriter }: Pick<Job, 'program' | 'programBytes' | 'rewriter'>,
-  { bring, executor }: ProgramParts,
+  { bring, executor }: ProgramDeps,
   signal: AbortSignal,
   turn: string,
 ): Promise<string> {

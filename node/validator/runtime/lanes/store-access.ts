@@ -48,7 +48,7 @@ export type LanePlaces = {
   readonly failed: (hint: PlacesHint, error: StoreError) => void;
 };
 
-export type PlacesParts = {
+export type PlacesDeps = {
   readonly jobs: JobPlaces;
   readonly stores: readonly StoreAccess[];
   /** Reads a blob locally or from a peer; null if nobody has it. */
@@ -56,8 +56,8 @@ export type PlacesParts = {
 };
 
 /** Contacts no peer until the first item is looked up. @see spec/protocol/network.md W59, W60 */
-export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal): LanePlaces {
-  const { jobs, stores } = parts;
+export function lanePlaces(duty: Duty, deps: PlacesDeps, signal: AbortSignal): LanePlaces {
+  const { jobs, stores } = deps;
   const hints: PlacesHint[] = [];
   const loads = new Map<string, number>();
   /** Returns whether a new hint was added. */
@@ -65,7 +65,7 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
     if (cid === null || hints.length >= hintCountMax) return false;
     const count = loads.get(hex(cid)) ?? 0;
     if (count >= loadCountMax) return false;
-    const hint = await openHint(cid, duty, parts);
+    const hint = await openHint(cid, duty, deps);
     loads.set(hex(cid), hint === null ? count + 1 : loadCountMax);
     if (hint === null) return false;
     if (hints.push(hint) === 1) await jobs.keep(duty.job, cid);
@@ -125,7 +125,7 @@ export function lanePlaces(duty: Duty, parts: PlacesParts, signal: AbortSignal):
 async function openHint(
   cid: Uint8Array,
   { job: id, signed: { job } }: Duty,
-  { jobs, stores, read }: PlacesParts,
+  { jobs, stores, read }: PlacesDeps,
 ): Promise<PlacesHint | null> {
   if (!isCid(cid) || cidCodec(cid) !== listCodec) return null;
   const items = itemCount(job);

@@ -19,8 +19,8 @@ import {
   type ItemWhereabouts,
   type LanePlaces,
   lanePlaces,
+  type PlacesDeps,
   type PlacesHint,
-  type PlacesParts,
 } from './store-access.ts';
 import { groupItemCount } from './subtask-runner.ts';
 
@@ -37,7 +37,7 @@ const placesPauseMs = { first: 500, most: 8_000 };
 const storePauseMs = 1_000;
 
 /** Where a lane gets blobs. */
-export type SupplyParts = {
+export type SupplyDeps = {
   readonly blobs: Blobs;
   /** Stores of other nodes in this process, whose files the executor can read. */
   readonly neighbours?: readonly Blobs[];
@@ -62,7 +62,7 @@ export type SupplyParts = {
   /** Starts to fetch those of the next items that would otherwise arrive late. */
   readonly prefetch?: (cids: readonly Cid[], signal: AbortSignal) => void;
   /** Absent if no item is in an object store. */
-  readonly places?: Omit<PlacesParts, 'read'>;
+  readonly places?: Omit<PlacesDeps, 'read'>;
 };
 
 /** Ends a lane without a result. */
@@ -99,8 +99,8 @@ export type Supply = {
 
 const wholeLane = -1;
 
-export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal): Supply {
-  const { blobs, neighbours = [] } = parts;
+export function openSupply(duty: Duty, deps: SupplyDeps, signal: AbortSignal): Supply {
+  const { blobs, neighbours = [] } = deps;
   const stores = [blobs, ...neighbours];
   const holds = new Map<number, Pick<BlobHold, 'release'>[]>();
   const holdsOf = (at: number): Pick<BlobHold, 'release'>[] => {
@@ -123,7 +123,7 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
     try {
       holdsOf(at).push({ release: () => blobs.release(cid) });
       blobs.pin(cid);
-      await parts.fetch(cid, bytesMax, limits.signal, limits.absentMsMax, at !== wholeLane);
+      await deps.fetch(cid, bytesMax, limits.signal, limits.absentMsMax, at !== wholeLane);
       const path = await blobs.path(cid);
       if (path !== null) return path;
     } catch {
@@ -139,7 +139,7 @@ export function openSupply(duty: Duty, parts: SupplyParts, signal: AbortSignal):
   };
   // Errors are ignored here, because missing blobs are fetched again individually.
   const seek: Supply['seek'] = async (cids, isRetry) =>
-    parts.fetchAll?.(cids, signal, isRetry).catch(() => undefined);
+    deps.fetchAll?.(cids, signal, isRetry).catch(() => undefined);
   const find: Supply['find'] = async (cids, at) => {
     const found: (FileSource | null)[] = cids.map(() => null);
     let missing = [...cids.keys()];
@@ -182,17 +182,17 @@ export type ItemSupply = {
 /** @see spec/protocol/network.md W61 */
 export function supplyItems(
   duty: Duty,
-  parts: SupplyParts & { readonly executor: Executor },
+  deps: SupplyDeps & { readonly executor: Executor },
   supply: Supply,
   lane: LaneItems,
   signal: AbortSignal,
 ): ItemSupply {
-  const read: PlacesParts['read'] = (cid, bytesMax) =>
-    parts
+  const read: PlacesDeps['read'] = (cid, bytesMax) =>
+    deps
       .fetch(cid, bytesMax, signal, unlikelyMsMax)
-      .then(() => parts.blobs.read(cid))
+      .then(() => deps.blobs.read(cid))
       .catch(() => null);
-  const places = parts.places && lanePlaces(duty, { ...parts.places, read }, signal);
+  const places = deps.places && lanePlaces(duty, { ...deps.places, read }, signal);
   const cidOf = (item: number): Cid => lane.cids.entry(item) as Cid;
   const locate = (item: number): Promise<ItemWhereabouts> | ItemWhereabouts =>
     places?.locate(item) ?? { kind: 'uploaded' };
@@ -211,7 +211,7 @@ export function supplyItems(
         absentMsMax: isBarred ? unlikelyMsMax : duty.fetchTimeoutMs,
       })
       .catch(() => null);
-    if (!isBarred) parts.prefetch?.(itemsAfter(lane, item, at).map(cidOf), signal);
+    if (!isBarred) deps.prefetch?.(itemsAfter(lane, item, at).map(cidOf), signal);
     for (let ms = placesPauseMs.first; ; ms = Math.min(2 * ms, placesPauseMs.most)) {
       const path = await withTimeout(fetching, ms, () => undefined);
       if (typeof path === 'string') return { kind: 'file', path };
@@ -228,7 +228,7 @@ export function supplyItems(
     const wanted: number[] = [];
     for (const place of await supply.missing(items.map(cidOf)))
       if ((await locate(items[place]!)).kind !== 'stored') wanted.push(items[place]!);
-    if (wanted.length <= fewItemCount || parts.fetchAll === undefined) return;
+    if (wanted.length <= fewItemCount || deps.fetchAll === undefined) return;
     // The connection may have been lost. Once one item has arrived, the rest can be batched again.
     if (isRetry && (await obtain(wanted[0]!, wholeLane)).kind === 'stored') return;
     await supply.seek(wanted.map(cidOf), isRetry);
@@ -264,7 +264,7 @@ export function supplyItems(
     for (const items of groupsOf(first, end)) await seek(items);
     return gather(at);
   };
-  const { executor } = parts;
+  const { executor } = deps;
   return {
     sources: (at) => seekAhead(at).then(() => gather(at)),
     executor:

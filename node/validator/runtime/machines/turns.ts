@@ -33,7 +33,7 @@ import type { MachineSandbox } from '../../../program/machine.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { bringProgram } from '../lanes/program.ts';
 
-type TaskParts = MachineSandbox & {
+type TaskDeps = MachineSandbox & {
   readonly blobs: Pick<Blobs, 'read'>;
   readonly bring: (cid: Uint8Array, bytesMax: number) => Promise<string>;
   /** True for a seat that simulates a dishonest validator. */
@@ -42,26 +42,26 @@ type TaskParts = MachineSandbox & {
 
 export async function runLedgerTask(
   { job, task: state }: Pick<Duty, 'job' | 'task'>,
-  parts: TaskParts,
+  deps: TaskDeps,
 ): Promise<LaneOutcome> {
-  if (parts.lie) return taskOutcome(Uint8Array.of(0), 0n);
+  if (deps.lie) return taskOutcome(Uint8Array.of(0), 0n);
   const store = machineStore(new StateCursor(state!.map));
   const task = store.task(job).get()!;
   if (task.kind === 'turn')
-    return turnOutcome(turnInput(store, task, state!.price), hex(job), parts);
-  if (task.kind !== 'shared') return finish(task as FinishTask, parts);
-  const paths = new Map([[hex(task.job.program), parts.programPath]]);
+    return turnOutcome(turnInput(store, task, state!.price), hex(job), deps);
+  if (task.kind !== 'shared') return finish(task as FinishTask, deps);
+  const paths = new Map([[hex(task.job.program), deps.programPath]]);
   for (const { program } of task.turns)
     if (!paths.has(hex(program)))
       paths.set(
         hex(program),
-        await bringProgram({ program, rewriter: rewriterVersion }, parts, parts.signal, hex(job)),
+        await bringProgram({ program, rewriter: rewriterVersion }, deps, deps.signal, hex(job)),
       );
   const turns = laneInput(store, task, state!.price).map((input, at) => ({
     input,
     programPath: paths.get(hex(task.turns[at]!.program))!,
   }));
-  return turnsOutcome(turns, true, hex(job), parts);
+  return turnsOutcome(turns, true, hex(job), deps);
 }
 
 /** The keys most recently read by each machine's turns. Their entries are sent in advance. */
@@ -130,7 +130,7 @@ type FinishTask = Extract<LedgerTask, { kind: 'finish' }>;
 
 async function finish(
   { job, values }: FinishTask,
-  { executor, programPath, signal, blobs, bring }: TaskParts,
+  { executor, programPath, signal, blobs, bring }: TaskDeps,
 ): Promise<LaneOutcome> {
   let folded: Uint8Array = new Uint8Array(0);
   let used = 0n;

@@ -82,18 +82,18 @@ export type SnapshotCatchUp = {
   readonly stop: () => Promise<void>;
 };
 
-type CatchUpParts = {
+type CatchUpDeps = {
   readonly store: Store;
   readonly rules: LedgerRules;
   readonly network: SnapshotNetwork;
 };
 
 export function snapshotCatchUp(
-  parts: CatchUpParts,
+  deps: CatchUpDeps,
   host: SnapshotHost,
   now: () => number = () => performance.now(),
 ): SnapshotCatchUp {
-  const { store, rules, network } = parts;
+  const { store, rules, network } = deps;
   const stopping = new AbortController();
   const { signal } = stopping;
   let progress: SnapshotProgress | null = null;
@@ -114,7 +114,7 @@ export function snapshotCatchUp(
       now() - waiting.sinceMs >= stuckMs && (await havePruned(network, final.height + 1, signal));
     const height = final.height + (isStuck ? stuck : far);
     const preferred = mayResume ? target : null;
-    const offer = await findManifest(parts, host, { final, height, preferred, signal });
+    const offer = await findManifest(deps, host, { final, height, preferred, signal });
     if (offer === null) {
       // A node that has caught up block by block no longer needs the pieces.
       if (target !== null && Date.now() - final.timeMs < stuckMs) await clearStaging(store);
@@ -140,7 +140,7 @@ export function snapshotCatchUp(
       () => clearTimeout(timer),
     );
     isFinishing = true;
-    const { finalHeight, warning } = await checkAncestry(parts, manifest, peer, signal, snapshot);
+    const { finalHeight, warning } = await checkAncestry(deps, manifest, peer, signal, snapshot);
     await stageComplete(store, manifest.bytes, finalHeight);
     stopping.abort();
     host.report({ kind: 'complete', snapshot, warning });
@@ -194,11 +194,11 @@ type ManifestSearch = {
 
 /** Asks one peer after another for a proved manifest of at least a given height. */
 async function findManifest(
-  parts: CatchUpParts,
+  deps: CatchUpDeps,
   host: SnapshotHost,
   { final, height, preferred, signal }: ManifestSearch,
 ): Promise<{ readonly manifest: ProvedManifest; readonly peer: string } | null> {
-  const { network, rules } = parts;
+  const { network, rules } = deps;
   for (const peer of directPeers(network).slice(0, askedPeerCountMax)) {
     const bytes = await downloadManifest(
       askPeer(network, peer, signal, manifestMsMax),
@@ -210,7 +210,7 @@ async function findManifest(
     if (typeof manifest === 'string') host.report({ kind: 'refused', peer, reason: manifest });
     if (typeof manifest === 'string' || manifest.header.height < height) continue;
     try {
-      await checkAncestry(parts, manifest, peer, signal);
+      await checkAncestry(deps, manifest, peer, signal);
       return { manifest, peer };
     } catch (reason) {
       if (!(reason instanceof SnapshotError)) throw reason;
@@ -226,13 +226,13 @@ async function findManifest(
  * @throws SnapshotError
  */
 async function checkAncestry(
-  parts: CatchUpParts,
+  deps: CatchUpDeps,
   manifest: ProvedManifest,
   first: string,
   signal: AbortSignal,
   downloaded?: AssembledSnapshot,
 ): Promise<{ readonly finalHeight: number; readonly warning: string | null }> {
-  const { network, store } = parts;
+  const { network, store } = deps;
   const finalHeight = await readFinalHeight(store);
   if (finalHeight === 0) return { finalHeight, warning: null };
   if (finalHeight >= manifest.header.height)
@@ -241,7 +241,7 @@ async function checkAncestry(
   for (const peer of new Set([first, ...directPeers(network).slice(0, askedPeerCountMax)])) {
     if (ancestry !== 'unknown') break;
     const ask = askPeer(network, peer, signal, manifestMsMax);
-    ancestry = await askAncestry(ask, parts, finalHeight, manifest.header);
+    ancestry = await askAncestry(ask, deps, finalHeight, manifest.header);
   }
   // As long as peers have our next block, applying blocks is the safe way to catch up.
   if (ancestry === 'unknown' && !(await havePruned(network, finalHeight + 1, signal)))

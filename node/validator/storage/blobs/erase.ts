@@ -23,7 +23,7 @@ export type BlobEraser = {
   readonly erase: (names: ReadonlySet<string>) => Promise<ReadonlyMap<string, BusyReason>>;
 };
 
-export type EraserParts = {
+export type EraserDeps = {
   readonly quota: Quota;
   readonly packs: PackIndex;
   readonly writtenMs: (file: string) => Promise<number>;
@@ -34,7 +34,7 @@ export type EraserParts = {
 
 /** @see spec/protocol/storage.md B35 */
 export function blobEraser(
-  { quota, packs, writtenMs, remove, checked }: EraserParts,
+  { quota, packs, writtenMs, remove, checked }: EraserDeps,
   putPack: (blobs: readonly NamedBytes[]) => Promise<void>,
 ): BlobEraser {
   const busyReason = (name: string): BusyReason | null =>

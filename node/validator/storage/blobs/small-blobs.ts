@@ -15,7 +15,7 @@ import type { BlobStore, FileSource } from '../../../base/interfaces.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
 import { StorageError } from '../error.ts';
 import { pinName } from './blob-files.ts';
-import { type BlobEraser, blobEraser, type EraserParts } from './erase.ts';
+import { type BlobEraser, blobEraser, type EraserDeps } from './erase.ts';
 import {
   decodePack,
   encodePack,
@@ -116,7 +116,7 @@ export type CheckedFile = <T>(
   work: (path: string, named: Cid) => Promise<T | null>,
 ) => Promise<T | null>;
 
-type FileParts = Omit<EraserParts, 'checked'> & {
+type FileDeps = Omit<EraserDeps, 'checked'> & {
   readonly store: (
     name: string,
     bytes: Uint8Array,
@@ -136,8 +136,8 @@ const returnedBytesMax = 1024 * 1024;
 const readBytesMin = 64 * 1024;
 
 /** Wraps a store so that small blobs can share files. */
-export function withPacks(files: BlobsOfFiles, parts: FileParts): Blobs {
-  const { quota, packs, store, checked } = parts;
+export function withPacks(files: BlobsOfFiles, deps: FileDeps): Blobs {
+  const { quota, packs, store, checked } = deps;
   const packed = (cid: Uint8Array): PackedPlace | null => (isCid(cid) ? packs.find(cid) : null);
   /** The pack location of a blob that has no file of its own. */
   const find = (cid: Uint8Array): PackedPlace | null => {
@@ -243,7 +243,7 @@ export function withPacks(files: BlobsOfFiles, parts: FileParts): Blobs {
       return files.path(cid);
     },
     ...pinning,
-    ...blobEraser(parts, (blobs) => putPack(blobs, false, true)),
+    ...blobEraser(deps, (blobs) => putPack(blobs, false, true)),
   };
 }
 

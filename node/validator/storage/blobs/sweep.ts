@@ -24,7 +24,7 @@ const namedUserCountMax = 8;
 /** The kinds of rows that keep a blob. */
 const userKinds = ['data-put', 'earlier', 'job'] as const;
 
-export type SweepParts = {
+export type SweepDeps = {
   readonly store: Store;
   readonly blobs: Blobs;
   readonly nowMs: number;
@@ -50,28 +50,28 @@ export type SweepOutcome = {
   readonly hasExpired: boolean;
 };
 
-export async function sweepBlobs(parts: SweepParts): Promise<SweepOutcome> {
-  const { store, blobs, nowMs, keepMs = Infinity } = parts;
+export async function sweepBlobs(deps: SweepDeps): Promise<SweepOutcome> {
+  const { store, blobs, nowMs, keepMs = Infinity } = deps;
   mark('B34');
   const forgotten = new Map<Hex, UseRow>();
   for await (const row of readUses(store, 'forgotten')) forgotten.set(row.id, row);
-  const due = new Set([...forgotten.keys(), ...(await expiredJobs(parts))]);
-  for (const job of due) if (parts.isOpen(job)) due.delete(job);
-  await parts.release(due);
+  const due = new Set([...forgotten.keys(), ...(await expiredJobs(deps))]);
+  for (const job of due) if (deps.isOpen(job)) due.delete(job);
+  await deps.release(due);
 
   // A retention time also covers blobs without a user, such as the upload of a job that never came.
   const doomed =
     keepMs === Infinity
       ? new Set<string>()
       : await blobs.storedNames(nowMs - Math.max(keepMs, uploadMsMax));
-  for (const name of (await blobsOfJobs(parts, due)).keys()) doomed.add(name);
+  for (const name of (await blobsOfJobs(deps, due)).keys()) doomed.add(name);
   const isLive = ({ kind, id, atMs }: UseRow): boolean =>
     kind === 'job' ? !due.has(id) : kind === 'data-put' || atMs + keepMs > nowMs;
   const kept = await usersOf(store, doomed, isLive);
   for (const name of kept.keys()) doomed.delete(name);
-  const uploads = await uploadsOfOthers(parts, doomed, due);
+  const uploads = await uploadsOfOthers(deps, doomed, due);
   for (const name of uploads.keys()) doomed.delete(name);
-  const busy = new Map([...uploads, ...(await parts.erase(doomed))]);
+  const busy = new Map([...uploads, ...(await deps.erase(doomed))]);
   for (const [name, why] of busy) kept.set(name, [{ why, job: null }]);
 
   const busyLists = await entriesAmong(store, busy);
@@ -82,20 +82,20 @@ export async function sweepBlobs(parts: SweepParts): Promise<SweepOutcome> {
     const rows: UseRow[] = [];
     for await (const row of readUses(store, 'job', unhex(job)!)) rows.push(row);
     if (rows.some(({ cids }) => cids.map(formatCid).some(isBusy))) continue;
-    for (const row of marked ? [...rows, marked] : rows) await parts.drop(row);
+    for (const row of marked ? [...rows, marked] : rows) await deps.drop(row);
   }
-  for await (const row of readUses(store, 'earlier')) if (!isLive(row)) await parts.drop(row);
-  await dropEvicted(parts, due);
+  for await (const row of readUses(store, 'earlier')) if (!isLive(row)) await deps.drop(row);
+  await dropEvicted(deps, due);
   return { kept, hasExpired: [...due].some((job) => !forgotten.has(job)) };
 }
 
 /** Those of the blobs that were recently uploaded by a submitter who has no due job over them. */
 async function uploadsOfOthers(
-  parts: SweepParts,
+  deps: SweepDeps,
   names: ReadonlySet<string>,
   due: ReadonlySet<Hex>,
 ): Promise<ReadonlyMap<string, BusyReason>> {
-  const { store, nowMs, drop } = parts;
+  const { store, nowMs, drop } = deps;
   const uploaded = new Map<Hex, string[]>();
   for await (const row of readUses(store, 'upload')) {
     const found = uploaded.get(row.id) ?? [];
@@ -111,7 +111,7 @@ async function uploadsOfOthers(
   const kept = new Map<string, BusyReason>();
   for (const [submitter, found] of uploaded) {
     const own = await blobsOfJobs(
-      parts,
+      deps,
       [...due].filter((job) => submitters.get(job) === submitter),
     );
     for (const name of found) if (!own.has(name)) kept.set(name, 'upload');
@@ -120,7 +120,7 @@ async function uploadsOfOthers(
 }
 
 /** A job's last row is written when it ends. */
-async function expiredJobs({ store, nowMs, keepMs }: SweepParts): Promise<ReadonlySet<Hex>> {
+async function expiredJobs({ store, nowMs, keepMs }: SweepDeps): Promise<ReadonlySet<Hex>> {
   const expired = new Set<Hex>();
   if (keepMs === undefined) return expired;
   let recent: Hex | null = null;
@@ -134,7 +134,7 @@ async function expiredJobs({ store, nowMs, keepMs }: SweepParts): Promise<Readon
 
 /** The size of each stored blob that these jobs use, by name. */
 export async function blobsOfJobs(
-  { store, blobs }: Pick<SweepParts, 'store' | 'blobs'>,
+  { store, blobs }: Pick<SweepDeps, 'store' | 'blobs'>,
   jobs: Iterable<Hex>,
 ): Promise<ReadonlyMap<string, number>> {
   const found = new Map<string, number>();
@@ -200,7 +200,7 @@ async function usersOf(
 
 /** Removes the old rows whose blobs are all gone. */
 async function dropEvicted(
-  { store, blobs, nowMs, isOpen, drop }: SweepParts,
+  { store, blobs, nowMs, isOpen, drop }: SweepDeps,
   due: ReadonlySet<Hex>,
 ): Promise<void> {
   const isStored = (cid: Uint8Array): boolean => blobs.storedBytes(cid) !== null;

@@ -21,7 +21,7 @@ const expiryPauseMs = 600_000;
 /** An attempt to fill a table's holes ends after this many inputs that no peer has. The next one goes on. */
 const missCountMax = 8;
 
-export type JournalWriterParts = {
+export type JournalWriterDeps = {
   readonly journal: TableJournal;
   readonly final: () => FinalView;
   readonly stateProof: (key: Uint8Array) => Promise<Uint8Array>;
@@ -44,17 +44,17 @@ export type JournalWriter = {
   readonly drained: () => Promise<unknown>;
 };
 
-export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
-  const { journal, final, failed, signal } = parts;
+export function startJournalWriter(deps: JournalWriterDeps): JournalWriter {
+  const { journal, final, failed, signal } = deps;
   const cursor = (): StateCursor => new StateCursor(final().chain.map);
   /** A table can be deleted and created again between two looks. */
   const createdHeights = new Map<Hex, number>();
   let expiredMs = 0;
-  const filler = startHoleFiller(parts);
+  const filler = startHoleFiller(deps);
 
   /** Returns false if the record is not in the state on disk yet. */
   const add = async (table: Uint8Array, number: number): Promise<boolean> => {
-    const state = await parts.stateProof(tableKeys.transition(table, number));
+    const state = await deps.stateProof(tableKeys.transition(table, number));
     const { value } = stateProofCodec.decode(state);
     const record = value && transitionCodec.decode(value);
     if (record?.number !== number) return false;
@@ -65,9 +65,7 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
       order?.kind === 'ended' && batch !== null && sameBytes(order.record.batch!.cid, batch.cid);
     const isUpload = !isGroup(record) && !isOrder;
     const input =
-      isDone && batch
-        ? ((await parts.readInput(table, batch.cid, batch.bytes)) ?? 'missing')
-        : null;
+      isDone && batch ? ((await deps.readInput(table, batch.cid, batch.bytes)) ?? 'missing') : null;
     const receipt = issueTableProof(state, { kind: 'transition' });
     await journal.add(table, {
       number,
@@ -98,7 +96,7 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
     if (head.isDeleted) await journal.noteDeletion(table);
     return true;
   };
-  const work = scheduleTables(parts, catchUp);
+  const work = scheduleTables(deps, catchUp);
   return {
     look: (table) => work.add(hex(table)),
     fill: (table) => filler.add(hex(table)),
@@ -113,19 +111,19 @@ export function startJournalWriter(parts: JournalWriterParts): JournalWriter {
 }
 
 /** Has a schedule of its own, so that an input that is lost for good does not delay new records. */
-function startHoleFiller(parts: JournalWriterParts): TableSchedule {
-  const { journal, signal } = parts;
+function startHoleFiller(deps: JournalWriterDeps): TableSchedule {
+  const { journal, signal } = deps;
   /** For each table, the number at which the next attempt begins. */
   const resumeAt = new Map<Hex, number>();
   const fill = async (table: Uint8Array, number: number): Promise<boolean> => {
     const receipt = await journal.receipt(table, number);
     if (receipt === null) return false;
     const { cid, bytes } = recordOfReceipt(receipt).batch!;
-    const input = await parts.readInput(table, cid, bytes);
+    const input = await deps.readInput(table, cid, bytes);
     if (input !== null) await journal.fill(table, number, input);
     return input !== null;
   };
-  return scheduleTables(parts, async (name) => {
+  return scheduleTables(deps, async (name) => {
     const table = unhex(name)!;
     let from = resumeAt.get(name) ?? 0;
     resumeAt.delete(name);

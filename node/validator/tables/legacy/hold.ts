@@ -6,14 +6,14 @@ import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { TableSize } from '../../../../protocol/table/encoding/rounds.ts';
 import { emptyTableList } from '../../../../protocol/table/legacy/page.ts';
-import { type HoldRequest, isReplicated, replicatedBytesMax, type ShareParts } from '../keeping.ts';
+import { type HoldRequest, isReplicated, replicatedBytesMax, type ShareDeps } from '../keeping.ts';
 import { leaseName } from '../page-store/leases.ts';
 import { type ListedPage, type PageListing, type PageSupply, shareOf } from './page-supply.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have a page or a list. */
 export const fetchTimeoutMs = 1_000;
 
-export type PageParts = ShareParts & { readonly supply: PageSupply };
+export type PageDeps = ShareDeps & { readonly supply: PageSupply };
 
 /** The deposit is based on the size in the state, which a compromised gather could falsify. */
 function hasSize({ pages, count }: PageListing, size: TableSize): boolean {
@@ -31,7 +31,7 @@ type HeldVersion = {
 
 /** Fetches and holds the seat's share of a version. */
 async function holdVersion(
-  { pageStore, supply, keys }: PageParts,
+  { pageStore, supply, keys }: PageDeps,
   { table, head, final, store, signal }: HoldRequest,
   size: TableSize,
 ): Promise<HeldVersion | 'unavailable' | 'false-size'> {
@@ -65,11 +65,11 @@ async function holdVersion(
 
 /** @param settled - For each table, the epoch and roots that were last settled. It is updated. */
 export async function holdPages(
-  parts: PageParts,
+  deps: PageDeps,
   settled: Map<Hex, string>,
   request: HoldRequest,
 ): Promise<boolean> {
-  const { pageStore, keys } = parts;
+  const { pageStore, keys } = deps;
   const { table, head, final, store } = request;
   const { chain, rules } = final;
   const name = hex(table);
@@ -95,7 +95,7 @@ export async function holdPages(
   let isKnown = true;
   let isWhole = true;
   for (const size of versions) {
-    const held = await holdVersion(parts, request, size);
+    const held = await holdVersion(deps, request, size);
     if (typeof held === 'string') {
       isKnown = false;
       isWhole &&= held === 'false-size';

@@ -40,7 +40,7 @@ import { retiredMs } from '../page-store/page-store.ts';
 import { askedPageCountMax } from '../page-store/requests.ts';
 import { emptyBlobCid, type FetchTimeouts, type HeldTable, readTimeoutMs } from '../supply.ts';
 import { classifyPages, surveyCopies } from './copies.ts';
-import { fetchTimeoutMs, holdPages, type PageParts } from './hold.ts';
+import { fetchTimeoutMs, holdPages, type PageDeps } from './hold.ts';
 import { readingAhead } from './read-ahead.ts';
 
 /** The scrub reads about 2 MiB per second, and at most 512 KiB at once, so that votes do not wait. */
@@ -48,7 +48,7 @@ const scrubPace = { bytesPerMs: 2_048, pageCount: 8 };
 /** The pause for each page of a census: 32 kB per second to a holder. */
 const censusPageMs = 1;
 
-export type PageKeepingParts = PageParts & {
+export type PageKeepingDeps = PageDeps & {
   readonly blobs: Blobs;
   /** Called after pages of a table were released. */
   readonly released: (table: Uint8Array) => void;
@@ -58,16 +58,16 @@ export type PageKeepingParts = PageParts & {
 
 export type PageKeeping = FormatKeeping & Pick<NodeTables, 'readPage' | 'offer'>;
 
-export function pageKeeping(parts: PageKeepingParts): PageKeeping {
-  const { pageStore, supply, final } = parts;
+export function pageKeeping(deps: PageKeepingDeps): PageKeeping {
+  const { pageStore, supply, final } = deps;
   const settled = new Map<Hex, string>();
   return {
     has: (table) => pageStore.bytes(table).held > 0,
-    hold: (request) => holdPages(parts, settled, request),
+    hold: (request) => holdPages(deps, settled, request),
     doubt: (table) => void settled.delete(hex(table)),
     drop: async (table) => void settled.delete(hex(table)),
-    scrub: (kept) => scrubPages(parts, kept),
-    count: (surveyed, census) => countPages(parts, surveyed, census),
+    scrub: (kept) => scrubPages(deps, kept),
+    count: (surveyed, census) => countPages(deps, surveyed, census),
     lost: async (surveyed) => {
       const { head, signal } = surveyed;
       const listing = await supply.list(head.root, { signal, fetchTimeoutMs });
@@ -88,7 +88,7 @@ export function pageKeeping(parts: PageKeepingParts): PageKeeping {
         held: held !== null && isConnected(hex(rules.seats[seat]!.publicKey)) ? held.length : null,
       }));
     },
-    laneReader: (task, duty, limits) => pagedLaneReader(parts, task, duty, limits),
+    laneReader: (task, duty, limits) => pagedLaneReader(deps, task, duty, limits),
     readPage: async (table, { cid, prefix, bytes }, signal) => {
       const head = stateOf(final()).head(table).get();
       const isPage = isCid(cid) && cidCodec(cid) === rawCodec && /^[01]*$/.test(prefix);
@@ -101,15 +101,15 @@ export function pageKeeping(parts: PageKeepingParts): PageKeeping {
     },
     offer: async (table, page, signal) => {
       const { adversary } = headIn(final(), table);
-      const state = await restorePage(parts, { table, adversary }, page, signal);
-      if (state === 'restored') parts.restored(table);
+      const state = await restorePage(deps, { table, adversary }, page, signal);
+      if (state === 'restored') deps.restored(table);
       return state;
     },
   };
 }
 
 function pagedLaneReader(
-  { supply }: PageParts,
+  { supply }: PageDeps,
   task: TableLaneTask,
   { lane, lanes }: Duty,
   limits: FetchTimeouts,
@@ -128,7 +128,7 @@ function pagedLaneReader(
 }
 
 async function scrubPages(
-  { pageStore, supply }: PageParts,
+  { pageStore, supply }: PageDeps,
   { table, head, signal }: KeptTable,
 ): Promise<void> {
   await supply.blob(head.root, listBlobBytesMax, { signal, fetchTimeoutMs });
@@ -142,7 +142,7 @@ async function scrubPages(
 }
 
 async function countPages(
-  { pageStore, supply, final, released }: PageKeepingParts,
+  { pageStore, supply, final, released }: PageKeepingDeps,
   { table, head, ask, signal }: SurveyedTable,
   census: PageCensus,
 ): Promise<void> {
@@ -182,7 +182,7 @@ async function countPages(
  * @see spec/protocol/storage.md B32
  */
 export async function restorePage(
-  { pageStore, supply, blobs, final }: PageKeepingParts,
+  { pageStore, supply, blobs, final }: PageKeepingDeps,
   of: HeldTable,
   offered: OfferedPage,
   signal: AbortSignal,

@@ -13,7 +13,7 @@ import type { PageBases } from '../page-store/requests.ts';
 import {
   type FetchTimeouts,
   type TableSupply,
-  type TableSupplyParts,
+  type TableSupplyDeps,
   tableSupply,
   type WantedPage,
 } from '../supply.ts';
@@ -38,8 +38,8 @@ export type PageListing = {
   readonly count: number;
 };
 
-export function pageSupply(parts: TableSupplyParts): PageSupply {
-  const { pageStore, blobs } = parts;
+export function pageSupply(deps: TableSupplyDeps): PageSupply {
+  const { pageStore, blobs } = deps;
   const lists = recent<PageListing>(listCountMax);
   const bases = recent<readonly TablePage[]>(baseTableCountMax);
 
@@ -59,7 +59,7 @@ export function pageSupply(parts: TableSupplyParts): PageSupply {
     });
   };
 
-  const supply = tableSupply(parts, readBases);
+  const supply = tableSupply(deps, readBases);
   const blob: TableSupply['blob'] = async (cid, bytesMax, limits) =>
     sameBytes(cid, emptyTableList.cid) ? emptyTableList.bytes : supply.blob(cid, bytesMax, limits);
   return {

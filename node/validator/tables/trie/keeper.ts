@@ -22,7 +22,7 @@ import { trieRoot } from '../../../../protocol/table/trie/node.ts';
 import { type TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import { answerBytes, pacedWitness } from '../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../base/async.ts';
-import { isReplicated, type ShareParts, stateOf, storingOf } from '../keeping.ts';
+import { isReplicated, type ShareDeps, stateOf, storingOf } from '../keeping.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
 import type { FetchTimeouts } from '../supply.ts';
 import { copyBucket } from './copy.ts';
@@ -36,7 +36,7 @@ import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts'
 const fetchTimeoutMs = 1_000;
 const allBuckets = Array.from({ length: bucketCount }, (_, bucket) => bucket);
 
-export type TrieKeeperParts = ShareParts & {
+export type TrieKeeperDeps = ShareDeps & {
   readonly store: TrieStore;
   readonly reader: TrieReader;
   /** All seats keep a table below this size if it has recent groups, or if most seats hold each bucket. */
@@ -80,8 +80,8 @@ export type TrieKeeper = TrieAnswers & {
 };
 
 /** Decides from the final state which buckets and versions of a table this node keeps. */
-function keptBuckets(parts: TrieKeeperParts) {
-  const { store, keys, final, signal } = parts;
+function keptBuckets(deps: TrieKeeperDeps) {
+  const { store, keys, final, signal } = deps;
   const finalState = (): TableStore => stateOf(final());
   const headOf = (table: Uint8Array): TableHead => finalState().head(table).existing();
   /** The last final version whose patches have been applied. */
@@ -107,8 +107,8 @@ function keptBuckets(parts: TrieKeeperParts) {
     const isWidelyHeld = 2 * tableHolders(head, rules)[0]!.length > rules.seats.length;
     const keepsAll =
       seatIndex(rules.seats, keys) !== null &&
-      head.bytes < parts.replicatedBytesMax &&
-      (isWidelyHeld || isReplicated(finalState(), table, head, parts.replicatedBytesMax));
+      head.bytes < deps.replicatedBytesMax &&
+      (isWidelyHeld || isReplicated(finalState(), table, head, deps.replicatedBytesMax));
     return keepsAll ? allBuckets : ownBuckets(table);
   };
   /** A node also follows the buckets that it has yet to hand over. */
@@ -123,7 +123,7 @@ function keptBuckets(parts: TrieKeeperParts) {
   return { finalState, headOf, reached, versionsOf, ownBuckets, share, following };
 }
 
-type KeeperContext = TrieKeeperParts &
+type KeeperContext = TrieKeeperDeps &
   ReturnType<typeof keptBuckets> & { readonly follower: TrieFollower };
 
 function lacking({ versions, wanted }: Following, root: Uint8Array): readonly number[] {
@@ -236,13 +236,13 @@ async function ownView(
   return version && (isLane ? of.versions.laneView(version) : of.versions.view(version));
 }
 
-export function startTrieKeeper(parts: TrieKeeperParts): TrieKeeper {
-  const { store, reader, final, signal } = parts;
-  const follower = trieFollower(parts.supply, parts.failed);
-  const context = { ...parts, ...keptBuckets(parts), follower };
+export function startTrieKeeper(deps: TrieKeeperDeps): TrieKeeper {
+  const { store, reader, final, signal } = deps;
+  const follower = trieFollower(deps.supply, deps.failed);
+  const context = { ...deps, ...keptBuckets(deps), follower };
   const { finalState, headOf, reached, versionsOf, share, following } = context;
   const copier = scheduleTables(
-    parts,
+    deps,
     (name) => copyTable(context, unhex(name)!),
     (name) => storingOf(final(), unhex(name)!) !== null,
   );

@@ -20,7 +20,7 @@ import { encodeWitnessRequest, fittingQueries } from './requests.ts';
 const requestCountMax = 6;
 const askedQueryCountMax = 512;
 
-export type TrieReaderParts = {
+export type TrieReaderDeps = {
   readonly askHolders: HolderAsker;
   /** The rules of the final state. */
   readonly rules: () => LedgerRules;
@@ -37,7 +37,7 @@ export function holdersOfIndex(of: HeldTable, rules: LedgerRules): readonly (rea
 
 export type TrieReader = ReturnType<typeof trieReader>;
 
-export function trieReader({ askHolders, rules }: TrieReaderParts) {
+export function trieReader({ askHolders, rules }: TrieReaderDeps) {
   /** Passes each valid answer to `take`, until that returns true. */
   const ask = (
     source: TrieSource,

@@ -28,7 +28,7 @@ import {
 import type { RestoreState } from '../../../api-schema/table-views.ts';
 import { runInSlices } from '../../../base/async.ts';
 import { placeOfStub, unlessLost } from '../../../sandbox/trie/chunks.ts';
-import { headIn, type ShareParts, stateOf, type TableRoot } from '../keeping.ts';
+import { headIn, type ShareDeps, stateOf, type TableRoot } from '../keeping.ts';
 import type { TrieKeeper } from './keeper.ts';
 import type { TrieReader } from './reader.ts';
 import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
@@ -67,7 +67,7 @@ function offeredView({ versions, buckets }: TableOffers, root: Uint8Array): Trie
 
 /** @param keeper - It reads through the returned reader, so it is made later. */
 export function trieRestorer(
-  { final }: Pick<ShareParts, 'final'>,
+  { final }: Pick<ShareDeps, 'final'>,
   reader: TrieReader,
   keeper: () => TrieKeeper,
 ): TrieRestorer {

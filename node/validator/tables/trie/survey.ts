@@ -18,7 +18,7 @@ import {
   type FinalView,
   type FormatKeeping,
   headIn,
-  type ShareParts,
+  type ShareDeps,
   stateOf,
 } from '../keeping.ts';
 import { scheduleTables } from '../schedule.ts';
@@ -35,7 +35,7 @@ const lagMs = 2_000;
 const scrubPace = { bytes: 128 * 1024, bytesPerMs: 2_048 };
 const compactionPauseMs = 500;
 
-export type SurveyParts = ShareParts & {
+export type SurveyDeps = ShareDeps & {
   readonly store: TrieStore;
   readonly keeper: TrieKeeper;
   readonly ask: AskSeat;
@@ -53,7 +53,7 @@ export type TrieSurveyor = Pick<FormatKeeping, 'holdings' | 'count' | 'lost' | '
 type SeatClaims = readonly (readonly boolean[] | null)[];
 
 function claimsFor(
-  { signal }: SurveyParts,
+  { signal }: SurveyDeps,
   ask: AskSeat,
   { rules }: FinalView,
   table: Uint8Array,
@@ -74,11 +74,11 @@ function claimsFor(
 }
 
 /** The seats that hold each bucket of the head, and those of them that have it. */
-async function survey(parts: SurveyParts, table: Uint8Array, ask: AskSeat) {
-  const { keeper, final } = parts;
+async function survey(deps: SurveyDeps, table: Uint8Array, ask: AskSeat) {
+  const { keeper, final } = deps;
   const view = final();
   const head = headIn(view, table);
-  const claims = await claimsFor(parts, ask, view, table, head);
+  const claims = await claimsFor(deps, ask, view, table, head);
   const buckets = holdersOfIndex({ ...head, table }, view.rules).map((holders, bucket) => ({
     holders,
     having: holders.filter((seat) => claims[seat]?.[bucket] === true),
@@ -94,11 +94,11 @@ async function survey(parts: SurveyParts, table: Uint8Array, ask: AskSeat) {
 }
 
 /** Returns whether this node then keeps nothing but its share. @see spec/protocol/storage.md B42 */
-async function release(parts: SurveyParts, table: Uint8Array): Promise<boolean> {
-  const { store, pageStore, keys, final } = parts;
+async function release(deps: SurveyDeps, table: Uint8Array): Promise<boolean> {
+  const { store, pageStore, keys, final } = deps;
   if (formatOf(headIn(final(), table)) !== 2) return true;
   await store.flush(table, final().chain.header.timeMs);
-  const { view, buckets, leaving, versions } = await survey(parts, table, parts.ask);
+  const { view, buckets, leaving, versions } = await survey(deps, table, deps.ask);
   const { chain, rules } = view;
   const head = headIn(final(), table);
   // If the seats have changed meanwhile, the answers may have come from former holders.
@@ -120,11 +120,11 @@ async function release(parts: SurveyParts, table: Uint8Array): Promise<boolean> 
   return isDone;
 }
 
-async function lostRows(parts: SurveyParts, table: Uint8Array, ask: AskSeat): Promise<number> {
-  const { keeper, final, signal } = parts;
+async function lostRows(deps: SurveyDeps, table: Uint8Array, ask: AskSeat): Promise<number> {
+  const { keeper, final, signal } = deps;
   const view = final();
   const head = headIn(view, table);
-  const claims = await claimsFor(parts, ask, view, table, head);
+  const claims = await claimsFor(deps, ask, view, table, head);
   // A holder can copy a bucket from any seat, and most seats keep all of a small table.
   const isLost = (bucket: number): boolean => !claims.some((claim) => claim?.[bucket]);
   const state = stateOf(view);
@@ -137,7 +137,7 @@ async function lostRows(parts: SurveyParts, table: Uint8Array, ask: AskSeat): Pr
 }
 
 async function scrub(
-  { store, keeper, final, signal }: SurveyParts,
+  { store, keeper, final, signal }: SurveyDeps,
   table: Uint8Array,
 ): Promise<void> {
   const versions = await keeper.versionsOf(table);
@@ -170,11 +170,11 @@ async function scrub(
   await store.flush(table, final().chain.header.timeMs);
 }
 
-export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
-  const { store, final, signal } = parts;
+export function startTrieSurveyor(deps: SurveyDeps): TrieSurveyor {
+  const { store, final, signal } = deps;
   const timers = new Map<Hex, NodeJS.Timeout>();
   signal.addEventListener('abort', () => timers.forEach(clearTimeout));
-  const work = scheduleTables(parts, (name) => release(parts, unhex(name)!));
+  const work = scheduleTables(deps, (name) => release(deps, unhex(name)!));
   return {
     look: (table) => {
       const name = hex(table);
@@ -186,7 +186,7 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
       timers.set(name, setTimeout(start, surveyDelayMs));
     },
     holdings: async ({ table, ask }) => {
-      const { claims, filled } = await survey(parts, table, ask);
+      const { claims, filled } = await survey(deps, table, ask);
       return claims.map((claim, seat) => ({
         seat,
         due: filled.filter(({ holders }) => holders.includes(seat)).length,
@@ -195,15 +195,15 @@ export function startTrieSurveyor(parts: SurveyParts): TrieSurveyor {
     },
     count: async ({ table, ask }, census) => {
       await store.flush(table, final().chain.header.timeMs);
-      const { filled, leaving } = await survey(parts, table, ask);
+      const { filled, leaving } = await survey(deps, table, ask);
       census.underreplicated += filled.filter(
         (one) => one.having.length < one.holders.length,
       ).length;
       census.unavailable += filled.filter(({ having }) => having.length === 0).length;
       census.handingOver += leaving.length;
     },
-    lost: ({ table, ask }) => lostRows(parts, table, ask),
-    scrub: ({ table }) => scrub(parts, table),
+    lost: ({ table, ask }) => lostRows(deps, table, ask),
+    scrub: ({ table }) => scrub(deps, table),
     drained: work.drained,
   };
 }

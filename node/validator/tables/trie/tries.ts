@@ -8,7 +8,7 @@ import {
   type FormatKeeping,
   type HoldRequest,
   replicatedBytesMax,
-  type ShareParts,
+  type ShareDeps,
   storingOf,
 } from '../keeping.ts';
 import { startTrieKeeper, type TrieKeeper } from './keeper.ts';
@@ -20,7 +20,7 @@ import { startTrieSurveyor, type TrieSurveyor } from './survey.ts';
 /** Tests use smaller values. */
 export type TrieLimits = { readonly replicatedBytesMax?: number; readonly segmentBytes?: number };
 
-export type NodeTriesParts = ShareParts & {
+export type NodeTriesDeps = ShareDeps & {
   /** That of all tables. */
   readonly directory: string;
   readonly retiredBytesMax: number;
@@ -41,31 +41,31 @@ export type NodeTries = Omit<TrieKeeper, 'hold'> &
   Pick<TrieRestorer, 'restore'> &
   Omit<TrieStore, 'open'> & { readonly keeping: TrieKeeping };
 
-export async function openTries(parts: NodeTriesParts): Promise<NodeTries> {
-  const { askHolders, final, damaged, limits } = parts;
+export async function openTries(deps: NodeTriesDeps): Promise<NodeTries> {
+  const { askHolders, final, damaged, limits } = deps;
   const store = await openTrieStore({
     ...limits,
-    directory: join(parts.directory, 'tries'),
+    directory: join(deps.directory, 'tries'),
     // The rest is for patches, logs and the pages of format 1.
-    retiredBytesMax: (3 * parts.retiredBytesMax) / 4,
+    retiredBytesMax: (3 * deps.retiredBytesMax) / 4,
     damaged,
   });
   const peers = trieReader({ askHolders, rules: () => final().rules });
-  const { reader, ...restorer } = trieRestorer(parts, peers, () => keeper);
+  const { reader, ...restorer } = trieRestorer(deps, peers, () => keeper);
   const keeper: TrieKeeper = startTrieKeeper({
-    ...parts,
+    ...deps,
     store,
     reader,
     replicatedBytesMax: limits?.replicatedBytesMax ?? replicatedBytesMax.trie,
   });
-  const surveyor = startTrieSurveyor({ ...parts, store, keeper });
-  const keeping = trieKeeping(parts, store, keeper, surveyor);
+  const surveyor = startTrieSurveyor({ ...deps, store, keeper });
+  const keeping = trieKeeping(deps, store, keeper, surveyor);
   const drained = () => Promise.all([keeper.drained(), surveyor.drained()]);
   return { ...store, ...keeper, ...restorer, keeping, drained };
 }
 
 function trieKeeping(
-  { pageStore, supply, keys, final }: ShareParts,
+  { pageStore, supply, keys, final }: ShareDeps,
   store: TrieStore,
   keeper: TrieKeeper,
   surveyor: TrieSurveyor,

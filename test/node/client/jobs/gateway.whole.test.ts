@@ -69,12 +69,12 @@ let remote: Gateway;
 beforeAll(async () => {
   machines = await createMachines(4);
   nodes = await machines.start([0, 1, 2, 3]);
-  const { app, parts } = testApi(
+  const { app, deps } = testApi(
     { node: nodes[0]!, executor: machines.executor, scratch: machines.root },
     { token, stateProof: (key) => nodes[0]!.stateProof(key) },
   );
   const host = '127.0.0.1';
-  api = await startApi({ app, host, port: 0, allowRemote: false, log: parts.log });
+  api = await startApi({ app, host, port: 0, allowRemote: false, log: deps.log });
   const readable = join(scratch, 'remote');
   mkdirSync(readable);
   writeFileSync(join(scratch, 'token'), `${token}\n`, { mode: 0o600 });

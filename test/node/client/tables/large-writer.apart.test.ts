@@ -4,7 +4,7 @@
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { AppliedBatch } from '../../../../node/client/tables/write/apply.ts';
-import { openWriter, type WriterParts } from '../../../../node/client/tables/writer/writer.ts';
+import { openWriter, type WriterDeps } from '../../../../node/client/tables/writer/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
 import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
@@ -31,7 +31,7 @@ function modelTable(bytesPerMs = Infinity) {
   const startMs = Date.now();
   let lineFreeMs = 0;
   let tableFreeMs = 0;
-  const apply: WriterParts['apply'] = async (bytes, count, { fuelMax, onFuel, onOrdered }) => {
+  const apply: WriterDeps['apply'] = async (bytes, count, { fuelMax, onFuel, onOrdered }) => {
     const lines = linesOfBytes(bytes).map((line) => JSON.parse(line) as [string, Asked]);
     const sum = (field: keyof typeof usual) =>
       lines.reduce((all, [, one]) => all + (one[field] ?? usual[field]), 0);

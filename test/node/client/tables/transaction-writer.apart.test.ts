@@ -12,7 +12,7 @@ import {
   declaredFuel,
   fuelForTransactions,
 } from '../../../../node/client/tables/writer/large-size.ts';
-import { openWriter, type WriterParts } from '../../../../node/client/tables/writer/writer.ts';
+import { openWriter, type WriterDeps } from '../../../../node/client/tables/writer/writer.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 
@@ -20,7 +20,7 @@ const receipt = new Uint8Array(1);
 const done = (key: string) => ({ key, message: ['done', key] });
 
 /** Each message is its own outcome. An order of more than `countMax` exceeds the limit on rows. */
-function modelTable(parts: Partial<WriterParts> = {}, countMax = Infinity) {
+function modelTable(parts: Partial<WriterDeps> = {}, countMax = Infinity) {
   const seen = { failures: 0 };
   const writer = openWriter({
     isLarge: () => true,
@@ -164,7 +164,7 @@ test.each([
 );
 
 /** Orders stay in the queue until `run` is called, even if their callers have left. */
-function stalledTable(parts: Partial<WriterParts> = {}) {
+function stalledTable(parts: Partial<WriterDeps> = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const queued = new Map<string, () => void>();

@@ -208,7 +208,7 @@ describe('the chain', () => {
     const pages = await Promise.all(network.nodes.map((node) => node.duties(null, 9)));
     const drawn = pages.findIndex(({ data }) => data.length > 0);
     const { app } = testApi(
-      { ...api.parts, node: network.nodes[drawn]! },
+      { ...api.deps, node: network.nodes[drawn]! },
       {
         duties: network.nodes[drawn]!.duties,
       },
@@ -340,7 +340,7 @@ describe('the OpenAPI document', () => {
   });
 
   test('the check reports an undocumented route and a documented route that does not exist', () => {
-    const { app } = testApi({ ...api.parts });
+    const { app } = testApi({ ...api.deps });
     app.get('/v1/secret', () => new Response(''));
     expect(undocumented(app, document)).toEqual(['get /v1/secret']);
     const more = {

@@ -43,7 +43,7 @@ afterEach(async () => {
 
 async function listen(limits: Partial<ServerLimits> = {}, streams = {}) {
   const api = testApi(lent(), {}, { heartbeatMs: 20, ...streams });
-  const { app, parts } = api;
+  const { app, deps } = api;
   const host = '127.0.0.1';
   const small = { stopMs: 50, lookMs: 20, ...limits };
   const listening = await startApi({
@@ -51,7 +51,7 @@ async function listen(limits: Partial<ServerLimits> = {}, streams = {}) {
     host,
     port: 0,
     allowRemote: false,
-    log: parts.log,
+    log: deps.log,
     limits: small,
   });
   open.push(listening);
@@ -230,9 +230,9 @@ test('an interrupted upload leaves no data behind', async () => {
 });
 
 test('binds only to loopback unless remote access is enabled and a token is set', async () => {
-  const { app, parts } = testApi(lent());
+  const { app, deps } = testApi(lent());
   const start = (one: App, host: string, allowRemote: boolean, port = 0) =>
-    startApi({ app: one, host, port, allowRemote, log: parts.log });
+    startApi({ app: one, host, port, allowRemote, log: deps.log });
   await expect(start(app, '0.0.0.0', false)).rejects.toMatchObject({
     code: 'API_REMOTE_REFUSED',
   });
@@ -252,7 +252,7 @@ test('binds only to loopback unless remote access is enabled and a token is set'
   // Metrics have a separate listener, to which the same rules apply.
   const peers = () => [];
   const made = createMetrics({ node, software: 's', peers, measures: [], process: false });
-  const metricsApp = createMetricsApp(made, { token: null, allowedHosts: [] }, parts.log);
+  const metricsApp = createMetricsApp(made, { token: null, allowedHosts: [] }, deps.log);
   const metrics = await start(metricsApp, '127.0.0.1', false);
   open.push(metrics);
   const text = await (await fetch(`${metrics.address}/metrics`)).text();

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { cidView } from '../../../../node/api-schema/table-views.ts';
 import { definitionSection } from '../../../../node/program/definition-mark.ts';
 import { guardedApp } from '../../../../node/validator/api/app.ts';
-import type { ApiParts } from '../../../../node/validator/api/dependencies.ts';
+import type { ApiDeps } from '../../../../node/validator/api/dependencies.ts';
 import { tableRoutes } from '../../../../node/validator/api/tables.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
@@ -52,7 +52,7 @@ test.each([
   const map = mapUpdate(emptyMap, [{ key: tableKeys.head(table), value: headOf(cid) }]);
   const node = { state: () => ({ final: { map } }), tables: { read: async () => reads.shift() } };
   const options = { token: 'the-token-of-the-operator', openToRead: true, allowedHosts: [] };
-  const app = guardedApp(options, () => {}, tableRoutes({ node } as unknown as ApiParts));
+  const app = guardedApp(options, () => {}, tableRoutes({ node } as unknown as ApiDeps));
   const path = `/v1/tables/${hex(table)}/definition/${cidView(cid)}`;
   expect((await ask(app, path)).status).toBe(status);
   expect((await ask(app, path)).status).toBe(status);

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { RouteDeclaration } from '../../../../node/api-schema/routes/declaration.ts';
 import { routes } from '../../../../node/api-schema/routes/routes.ts';
 import { type App, guardedApp } from '../../../../node/validator/api/app.ts';
-import type { ApiParts } from '../../../../node/validator/api/dependencies.ts';
+import type { ApiDeps } from '../../../../node/validator/api/dependencies.ts';
 import { createToken } from '../../../../node/validator/api/named-tokens.ts';
 import { originsSchema } from '../../../../node/validator/api/origins.ts';
 import { json, route } from '../../../../node/validator/api/route.ts';
@@ -34,7 +34,7 @@ beforeAll(async () => {
   const [node] = await machines.start([0]);
   const lent = { node: node!, executor: machines.executor, scratch: machines.root };
   const tokenFolder = join(machines.root, 'tokens');
-  const appWith = (parts: Partial<ApiParts>): App =>
+  const appWith = (parts: Partial<ApiDeps>): App =>
     testApi(lent, { tokenFolder, origins: [origin], directory: {} as never, ...parts }).app;
   apps = {
     loopback: appWith({}),

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { cborType } from '../../../../node/api-schema/schemas.ts';
 import { guardedApp } from '../../../../node/validator/api/app.ts';
-import type { ApiParts } from '../../../../node/validator/api/dependencies.ts';
+import type { ApiDeps } from '../../../../node/validator/api/dependencies.ts';
 import { tableRoutes } from '../../../../node/validator/api/tables.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
@@ -27,7 +27,7 @@ const head = tableHeadCodec.encode({
   isDeleted: false,
 });
 const final = { map: mapUpdate(emptyMap, [{ key: tableKeys.head(table), value: head }]) };
-const parts = { node: { state: () => ({ final }) } } as unknown as ApiParts;
+const parts = { node: { state: () => ({ final }) } } as unknown as ApiDeps;
 const token = 'the-token-of-the-operator';
 
 test('each kind of caller has its own 128 places, and gets them back', async () => {

@@ -13,7 +13,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { afterEach } from 'vitest';
 import type { NetworkHandlers } from '../../../../node/base/interfaces.ts';
-import type { HostParts } from '../../../../node/validator/network/libp2p-host.ts';
+import type { HostDeps } from '../../../../node/validator/network/libp2p-host.ts';
 import type { NetworkEvent } from '../../../../node/validator/network/limits.ts';
 import { networkNames, topics } from '../../../../node/validator/network/names.ts';
 import {
@@ -55,7 +55,7 @@ export async function ours(
 }
 
 /** The parts of a host that is tested without a network around it. */
-export function hostParts(discover: boolean): HostParts {
+export function hostParts(discover: boolean): HostDeps {
   const bans = banList();
   return {
     names,

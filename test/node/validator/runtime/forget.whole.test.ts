@@ -6,7 +6,7 @@ import { nativeKeys, nativeSuite } from '../../../../node/base/crypto.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { answerForget, forgetEverywhere } from '../../../../node/validator/runtime/forget.ts';
 import { createJobData } from '../../../../node/validator/runtime/job-data.ts';
-import { isJobActive, type Parts } from '../../../../node/validator/runtime/resources.ts';
+import { isJobActive, type NodeDeps } from '../../../../node/validator/runtime/resources.ts';
 import { openBlobStore } from '../../../../node/validator/storage/blobs/blobs.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
 import { devAccount, devSeat, devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
@@ -21,7 +21,7 @@ const id = new Uint8Array(32).fill(2);
 const owner = devAccount(0);
 const honest = () => signForget([id], owner, network);
 
-async function nodeOf(seat: number, more: object = {}): Promise<Parts> {
+async function nodeOf(seat: number, more: object = {}): Promise<NodeDeps> {
   const directory = temporaryFolder('forget');
   onTestFinished(() => removeTemporaryFolder(directory));
   const blobs = await openBlobStore({ directory, quotaBytes: 1_000, isTemporary: true });
@@ -37,7 +37,7 @@ async function nodeOf(seat: number, more: object = {}): Promise<Parts> {
     rules: { network, suite: nativeSuite },
     options: { keys: nativeKeys(devSeatSeed(seat)) },
     ...more,
-  } as unknown as Parts;
+  } as unknown as NodeDeps;
   const nothing = async () => {};
   await jobData.restore({
     keepMs: undefined,
@@ -85,7 +85,7 @@ test.each([
   expect(node.blobs.bytes()).toBe(bytes);
 });
 
-test.each<[string, string, (peer: Parts, request: Uint8Array) => Promise<Uint8Array>]>([
+test.each<[string, string, (peer: NodeDeps, request: Uint8Array) => Promise<Uint8Array>]>([
   ['its own', 'confirmed', answerForget],
   ['an earlier', 'no-answer', async (peer) => answerForget(peer, await honest())],
   [

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { pageKeeping, restorePage } from '../../../../node/validator/tables/legacy/keeping.ts';
 import {
-  type MaintenanceParts,
+  type MaintenanceDeps,
   scrubTable,
   takeCensus,
 } from '../../../../node/validator/tables/maintenance.ts';
@@ -46,7 +46,7 @@ async function formerHolder(roles: readonly string[] = []) {
   const final = () => ({ chain: world.tip, rules });
   const supply = { blob: async () => null, list: async () => ({ pages: [page] }) };
   const pages = pageKeeping({ pageStore, supply, final, released: () => {} } as never);
-  const parts: MaintenanceParts = {
+  const deps: MaintenanceDeps = {
     keepings: { 1: pages, 2: { has: () => false } as never },
     index: { list: () => [{ ...world.head(table), address: table }], store: () => world.store },
     keys: null,
@@ -65,7 +65,7 @@ async function formerHolder(roles: readonly string[] = []) {
     failed: (reason) => expect.unreachable(`${reason}`),
     signal: new AbortController().signal,
   };
-  return { parts, pageStore, damaged, directory };
+  return { deps, pageStore, damaged, directory };
 }
 
 test.each([
@@ -76,18 +76,18 @@ test.each([
   ['has has leaves', 0, 0, 1],
   ['lacks silent lacks', 1, 1, 1],
 ])('the census with the holders: %s', async (roles, underreplicated, unavailable, handingOver) => {
-  const { parts, pageStore } = await formerHolder(roles.split(' '));
-  expect(await takeCensus(parts)).toEqual({ underreplicated, unavailable, handingOver });
+  const { deps, pageStore } = await formerHolder(roles.split(' '));
+  expect(await takeCensus(deps)).toEqual({ underreplicated, unavailable, handingOver });
   await pageStore.expire(0);
   expect(pageStore.has(table, page.cid)).toBe(handingOver === 1);
 });
 
 test('the scrub keeps an intact page and reports a damaged one', async () => {
-  const { parts, pageStore, damaged, directory } = await formerHolder();
-  await scrubTable(parts, table);
+  const { deps, pageStore, damaged, directory } = await formerHolder();
+  await scrubTable(deps, table);
   writeFileSync(join(directory, 'pages/0000000001.pages'), '["a",2]\n');
   expect([damaged, pageStore.has(table, page.cid)]).toEqual([[], true]);
-  await scrubTable(parts, table);
+  await scrubTable(deps, table);
   expect([damaged, pageStore.has(table, page.cid)]).toEqual([[table], false]);
 });
 
@@ -96,10 +96,10 @@ test.each([
   ['available', bytes, bytes],
   ['lost', null, utf8('["a",2]\n')],
 ])('an offered page is stored only if it is lost and genuine: %s', async (state, atPeers, sent) => {
-  const { parts, pageStore } = await formerHolder();
+  const { deps, pageStore } = await formerHolder();
   await pageStore.drop(table);
-  const node = { ...parts, pageStore, supply: { pages: async () => [atPeers] } } as never;
+  const node = { ...deps, pageStore, supply: { pages: async () => [atPeers] } } as never;
   const offered = { ...page, bytes: sent };
-  expect(await restorePage(node, { table, adversary: 'max' }, offered, parts.signal)).toBe(state);
+  expect(await restorePage(node, { table, adversary: 'max' }, offered, deps.signal)).toBe(state);
   expect(pageStore.has(table, page.cid)).toBe(state === 'restored');
 });

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { wait } from '../../../../node/base/async.ts';
 import type { PageFetcher } from '../../../../node/validator/tables/page-store/fetch.ts';
-import { type TableSupplyParts, tableSupply } from '../../../../node/validator/tables/supply.ts';
+import { type TableSupplyDeps, tableSupply } from '../../../../node/validator/tables/supply.ts';
 import { sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { TableWorld } from '../../../support/tables/world.ts';
@@ -33,7 +33,7 @@ test.each<[string, PageFetcher, number]>([
     pageStore,
     fetchPages,
     rules: () => rules,
-  } as unknown as TableSupplyParts);
+  } as unknown as TableSupplyDeps);
   supply.prefetch(of, cids, signal);
   await wait(0);
   for (const [at, cid] of cids.entries()) {
@@ -51,7 +51,7 @@ test('a node that catches up has few prefetches at once, and starts more when th
     pageStore: { has: () => false },
     fetchPages,
     rules: () => rules,
-  } as unknown as TableSupplyParts);
+  } as unknown as TableSupplyDeps);
   for (const _ of [0, 1]) {
     for (let group = 0; group < 500; group++)
       supply.prefetch(of, [blobCid(utf8(`${group}`))], signal);

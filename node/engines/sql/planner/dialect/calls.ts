@@ -4,17 +4,17 @@ import { folded } from '../syntax.ts';
 import { dialectFunctions, isWrittenAggregate } from '../types/dialect-functions.ts';
 import { stringLiteral } from '../types/typed.ts';
 import { constructAdvice, functionAdvice } from './advice.ts';
-import { commaList, emit, type FragmentPart, type SqlFragment, sequence } from './fragment.ts';
+import { commaList, emit, type FragmentPiece, type SqlFragment, sequence } from './fragment.ts';
 import type { DialectScope } from './scope.ts';
 import { elementIn, withoutAliases } from './scope.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
 type ExpressionReader = (scope: DialectScope, weakest?: string) => SqlFragment;
 
-export type OrderTerm = { readonly expr: SqlFragment; readonly direction: FragmentPart };
+export type OrderTerm = { readonly expr: SqlFragment; readonly direction: FragmentPiece };
 
-export function readTypeName(cursor: TokenCursor): FragmentPart {
-  const parts: FragmentPart[] = [cursor.name()];
+export function readTypeName(cursor: TokenCursor): FragmentPiece {
+  const parts: FragmentPiece[] = [cursor.name()];
   cursor.take('precision|varying');
   if (cursor.sees('('))
     parts.push(
@@ -29,20 +29,20 @@ export function readTypeName(cursor: TokenCursor): FragmentPart {
   return parts;
 }
 
-export function readDirection({ cursor, hasNullsLast }: DialectScope): FragmentPart {
+export function readDirection({ cursor, hasNullsLast }: DialectScope): FragmentPiece {
   const order = cursor.take('asc|desc');
   const isLast = hasNullsLast || (cursor.syntax.isDuckdb && order?.[0]?.key !== 'desc');
   return [order, cursor.take('nulls', 'first|last') ?? (isLast ? ' nulls last' : undefined)];
 }
 
-function readOrder(scope: DialectScope, read: ExpressionReader): FragmentPart {
+function readOrder(scope: DialectScope, read: ExpressionReader): FragmentPiece {
   const words = scope.cursor.take('order', 'by');
   return words && [words, commaList(scope.cursor, () => [read(scope), readDirection(scope)])];
 }
 
-export function readWindow(scope: DialectScope, read: ExpressionReader): FragmentPart {
+export function readWindow(scope: DialectScope, read: ExpressionReader): FragmentPiece {
   const { cursor } = scope;
-  const parts: FragmentPart[] = [cursor.expect('(')];
+  const parts: FragmentPiece[] = [cursor.expect('(')];
   if (!cursor.sees(')|partition|order|rows|range|groups')) parts.push(cursor.name());
   if (cursor.sees('partition'))
     parts.push(
@@ -128,7 +128,7 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
   const head = [cursor.next(), cursor.next(), cursor.take('distinct|all')];
   const isDistinct = cursor.peek(-1).key === 'distinct';
   if (name === 'cast') {
-    const parts: FragmentPart[] = [head, read(scope), cursor.expect('as')];
+    const parts: FragmentPiece[] = [head, read(scope), cursor.expect('as')];
     if (isDuckdb) return sequence(parts, ' strict ', readTypeName(cursor), cursor.expect(')'));
     while (!cursor.sees(')'))
       parts.push(Array.from({ length: cursor.after(0) }, () => cursor.next()));
@@ -138,13 +138,13 @@ export function readCall(scope: DialectScope, read: ExpressionReader): SqlFragme
   const args = cursor.sees(')') ? [] : (cursor.take('*') ?? commaList(cursor, () => read(scope)));
   // SQLite's parser refuses DISTINCT with a second argument, so the arguments become one row.
   const isRow = isDistinct && args.length > 1 && /^(string_agg|group_concat|listagg)$/.test(name);
-  const nullTreatment = (): FragmentPart => {
+  const nullTreatment = (): FragmentPiece => {
     if (cursor.sees('ignore', 'nulls')) cursor.unsupported(constructAdvice.ignoreNulls);
     return cursor.take('respect', 'nulls') && '';
   };
   if (cursor.sees(':=|=>'))
     cursor.unsupported('named arguments are not supported; pass them by position');
-  let call: FragmentPart = [
+  let call: FragmentPiece = [
     head,
     isRow ? [' (', args, ')'] : args,
     readOrder(scope, read),
@@ -197,10 +197,10 @@ function readUnnest(scope: DialectScope, read: ExpressionReader): SqlFragment {
 
 function readOrderedSet(
   name: string,
-  fraction: FragmentPart,
+  fraction: FragmentPiece,
   scope: DialectScope,
   read: ExpressionReader,
-): FragmentPart {
+): FragmentPiece {
   const { cursor } = scope;
   cursor.expect('order');
   cursor.expect('by');

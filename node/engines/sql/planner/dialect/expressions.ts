@@ -7,7 +7,7 @@ import { readCall, readTypeName } from './calls.ts';
 import {
   commaList,
   emit,
-  type FragmentPart,
+  type FragmentPiece,
   keyAt,
   type SqlFragment,
   sequence,
@@ -86,7 +86,7 @@ function readOperation(scope: DialectScope, left: SqlFragment, level: number): S
   if (not && !cursor.sees(`null|${levels[level]!.replaceAll(' ', '|')}`)) cursor.mismatch();
   const operator = cursor.next();
   const { key } = operator;
-  const copied = (...rest: FragmentPart[]): SqlFragment => sequence(left, not, operator, rest);
+  const copied = (...rest: FragmentPiece[]): SqlFragment => sequence(left, not, operator, rest);
   const test = (call: SqlFragment): SqlFragment =>
     not || key[0] === '!' ? emit` (not${call})` : call;
   if (cursor.sees('any|some|all', '(')) {
@@ -236,7 +236,7 @@ function readColumn(scope: DialectScope): SqlFragment {
 }
 
 /** The name after AS, which in DuckDB may be any keyword. */
-export function readLabel(cursor: TokenCursor): FragmentPart {
+export function readLabel(cursor: TokenCursor): FragmentPiece {
   const token = cursor.peek();
   const isKeyword =
     freeKeywords.test(token.key) ||
@@ -272,7 +272,7 @@ export function readKey(scope: DialectScope): SqlFragment {
 
 function readCase(scope: DialectScope): SqlFragment {
   const { cursor } = scope;
-  const parts: FragmentPart[] = [cursor.next(), cursor.sees('when') ? [] : readExpression(scope)];
+  const parts: FragmentPiece[] = [cursor.next(), cursor.sees('when') ? [] : readExpression(scope)];
   while (cursor.sees('when|then|else')) parts.push(cursor.next(), readExpression(scope));
   return sequence(parts, cursor.expect('end'));
 }
@@ -328,7 +328,7 @@ function readTypedLiteral(scope: DialectScope): SqlFragment | undefined {
 function readSubscript(scope: DialectScope, left: SqlFragment): SqlFragment | undefined {
   const { cursor } = scope;
   const { key, gap } = cursor.peek();
-  let bounds: readonly FragmentPart[];
+  let bounds: readonly FragmentPiece[];
   if (cursor.syntax.isDuckdb && cursor.take('[')) {
     const first = cursor.sees(':') ? '1' : readExpression(scope);
     bounds = cursor.take(':') ? [first, cursor.sees(']') ? '-1' : readExpression(scope)] : [first];

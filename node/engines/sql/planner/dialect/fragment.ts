@@ -22,13 +22,13 @@ export type SqlFragment = {
     | undefined;
 };
 
-export type FragmentPart = SqlFragment['parts'][number] | undefined | readonly FragmentPart[];
+export type FragmentPiece = SqlFragment['parts'][number] | undefined | readonly FragmentPiece[];
 
 /** @throws SqlError SQL_TOO_LARGE */
-export function sequence(...given: readonly FragmentPart[]): SqlFragment {
+export function sequence(...given: readonly FragmentPiece[]): SqlFragment {
   const parts: SqlFragment['parts'][number][] = [];
   const made = { parts, offset: Number.POSITIVE_INFINITY, size: 0, depth: 0, isChanged: false };
-  const add = (part: FragmentPart): void => {
+  const add = (part: FragmentPiece): void => {
     if (part === undefined) return;
     if (typeof part === 'string') {
       parts.push(part);
@@ -52,7 +52,7 @@ export function sequence(...given: readonly FragmentPart[]): SqlFragment {
 /** A template tag for generated SQL. */
 export function emit(
   strings: TemplateStringsArray,
-  ...parts: readonly FragmentPart[]
+  ...parts: readonly FragmentPiece[]
 ): SqlFragment {
   return sequence(strings.map((text, at) => [text, parts[at]]));
 }
@@ -63,12 +63,12 @@ export function keyAt({ parts }: SqlFragment, at: number): string {
   return typeof part === 'string' ? part.trim() : 'key' in part ? part.key : '';
 }
 
-export function withCommas(parts: readonly FragmentPart[]): FragmentPart {
+export function withCommas(parts: readonly FragmentPiece[]): FragmentPiece {
   return parts.map((part, at) => (at === 0 ? part : [', ', part]));
 }
 
 /** Reads a list with commas, and leaves out a comma at its end. */
-export function commaList(cursor: TokenCursor, item: () => FragmentPart): FragmentPart[] {
+export function commaList(cursor: TokenCursor, item: () => FragmentPiece): FragmentPiece[] {
   const parts = [item()];
   while (cursor.sees(',')) {
     const comma = cursor.next();
@@ -117,7 +117,7 @@ export function innerFragments({ parts }: SqlFragment): SqlFragment[] {
 /** Replaces the outermost fragments for which `replace` returns something. Subqueries stay as they are. */
 export function replaceFragments(
   fragment: SqlFragment,
-  replace: (fragment: SqlFragment) => FragmentPart,
+  replace: (fragment: SqlFragment) => FragmentPiece,
 ): SqlFragment {
   const other = replace(fragment);
   if (other !== undefined) return sequence(other);
@@ -144,6 +144,6 @@ export function inParentheses<T>(cursor: TokenCursor, item: () => T): T[] {
 
 export function namedColumns(
   columns: readonly { readonly expr: SqlFragment; readonly name: string }[],
-): FragmentPart {
+): FragmentPiece {
   return withCommas(columns.map(({ expr, name }) => [expr, ` as ${quoted(name)}`]));
 }

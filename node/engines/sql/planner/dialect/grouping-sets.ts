@@ -11,7 +11,7 @@ import type { OrderTerm } from './calls.ts';
 import { readKey } from './expressions.ts';
 import {
   emit,
-  type FragmentPart,
+  type FragmentPiece,
   innerFragments,
   inParentheses,
   keyAt,
@@ -206,7 +206,7 @@ class SetGroups {
     return ` case "#set" ${branches.join(' ')} end`;
   }
 
-  query(core: SelectCore): FragmentPart {
+  query(core: SelectCore): FragmentPiece {
     const { cursor, sources } = this.#scope;
     if (sources.length === 0 || [...this.#keys.values()].some((key) => termsOf(key).length === 0))
       cursor.refuse(
@@ -215,7 +215,7 @@ class SetGroups {
       );
     const where = withoutAliases(sequence(core.where), this.#scope);
     const values = [...this.#aggregates.values()].map((call, at) => [call, ` as "#value${at}"`]);
-    const select = (set: string, keys: readonly FragmentPart[]): SqlFragment =>
+    const select = (set: string, keys: readonly FragmentPiece[]): SqlFragment =>
       emit` select ${withCommas([`${set} as "#set"`, ...keys.map((key, at) => [key, ` as "#key${at}"`]), ...values])}${values.length > 0 ? '' : ', count(*)'} ${core.from}`;
     const number = elementIn('#sets');
     cursor.spend((this.#keys.size * this.#sets.flat().length) >> 3);

@@ -5,7 +5,7 @@ import { stringLiteral } from '../types/typed.ts';
 import { readExpression } from './expressions.ts';
 import {
   emit,
-  type FragmentPart,
+  type FragmentPiece,
   innerFragments,
   inParentheses,
   keyAt,
@@ -125,7 +125,7 @@ function readGroups(cursor: TokenCursor): readonly string[] | undefined {
 function openTable(
   { cursor, files }: DialectScope,
   table: SourceTable,
-  used: readonly FragmentPart[] = [],
+  used: readonly FragmentPiece[] = [],
 ): TranslatedSelect {
   if (files.length > 0) cursor.refuse('name the columns of the recursive table', cursor.peek(-1));
   return { sql: emit` select ${withCommas(['*', ...used])} from ${table.sql}`, columns: null };
@@ -185,7 +185,7 @@ function pivot(
 const columnNumber = elementIn('#columns');
 
 /** The expression for the column whose turn it is. */
-function byColumn(choices: readonly FragmentPart[], number = columnNumber): SqlFragment {
+function byColumn(choices: readonly FragmentPiece[], number = columnNumber): SqlFragment {
   return emit` case ${number}${choices.map((choice, at) => [` when ${at} then `, choice])} end`;
 }
 

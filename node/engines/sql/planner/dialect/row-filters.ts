@@ -1,26 +1,26 @@
 /** Translates QUALIFY and DISTINCT ON, which filter the rows of a SELECT, to queries around that SELECT. */
 import { folded, quoted } from '../syntax.ts';
 import type { OrderTerm } from './calls.ts';
-import { emit, type FragmentPart, keyAt, type SqlFragment, withCommas } from './fragment.ts';
+import { emit, type FragmentPiece, keyAt, type SqlFragment, withCommas } from './fragment.ts';
 import { type DialectScope, withoutAliases } from './scope.ts';
 import type { SelectList } from './select-list.ts';
 
 export type SelectCore = {
   /** SELECT, and DISTINCT if it applies to whole rows. */
-  readonly head: FragmentPart;
+  readonly head: FragmentPiece;
   readonly distinctOn: readonly SqlFragment[];
   readonly list: SelectList;
-  readonly from: FragmentPart;
-  readonly where: FragmentPart;
-  readonly groupBy: FragmentPart;
+  readonly from: FragmentPiece;
+  readonly where: FragmentPiece;
+  readonly groupBy: FragmentPiece;
   /** The keys of each set, if GROUP BY has ROLLUP, CUBE or GROUPING SETS. */
   readonly sets?: readonly (readonly SqlFragment[])[] | undefined;
-  readonly having: readonly [keyword: FragmentPart, condition: SqlFragment] | undefined;
-  readonly windows: FragmentPart;
+  readonly having: readonly [keyword: FragmentPiece, condition: SqlFragment] | undefined;
+  readonly windows: FragmentPiece;
   readonly qualify: SqlFragment | undefined;
 };
 
-export function clausesOf({ from, where, groupBy, having, windows }: SelectCore): FragmentPart {
+export function clausesOf({ from, where, groupBy, having, windows }: SelectCore): FragmentPiece {
   return [from, where, groupBy, having, windows];
 }
 
@@ -39,7 +39,7 @@ export function filterRows(
     const mentioned = [qualify ?? [], distinctOn, order.map(({ expr }) => expr)].flat();
     return emit`${head}${list.sql}, ${withCommas(mentioned)}${clauses}`;
   }
-  const inner: FragmentPart[] = [];
+  const inner: FragmentPiece[] = [];
   const select = (expr: SqlFragment, name = `#${inner.length + 1}`): string => {
     cursor.spend(expr.size);
     inner.push([expr, ` as ${quoted(name)}`]);

@@ -4,7 +4,7 @@ import type { ReadOptions } from '../../../reader/options.ts';
 import type { SqlTable } from '../../table.ts';
 import { elementColumn } from '../allowed-functions.ts';
 import { folded, quoted } from '../syntax.ts';
-import { emit, type FragmentPart, type SqlFragment, sequence, termsOf } from './fragment.ts';
+import { emit, type FragmentPiece, type SqlFragment, sequence, termsOf } from './fragment.ts';
 import type { TokenCursor } from './tokens.ts';
 
 /** Null if they depend on a file that has not been read. */
@@ -14,7 +14,7 @@ export type TranslatedSelect = { readonly sql: SqlFragment; readonly columns: Kn
 
 export type SourceTable = {
   alias?: string;
-  sql: FragmentPart;
+  sql: FragmentPiece;
   columns: KnownColumns;
   qualifiers: readonly string[];
 };

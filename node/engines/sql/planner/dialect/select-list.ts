@@ -5,7 +5,7 @@ import { folded, quoted } from '../syntax.ts';
 import { readExpression, readLabel } from './expressions.ts';
 import {
   commaList,
-  type FragmentPart,
+  type FragmentPiece,
   namedColumns,
   type SqlFragment,
   sequence,
@@ -27,7 +27,7 @@ export type ListedColumn = {
 };
 
 /** `isOpen` means that a `*` stands for more columns, which are not known yet. */
-export type SelectList = { sql: FragmentPart; readonly columns: ListedColumn[]; isOpen: boolean };
+export type SelectList = { sql: FragmentPiece; readonly columns: ListedColumn[]; isOpen: boolean };
 
 export function readSelectList(scope: DialectScope): SelectList {
   const { cursor } = scope;
@@ -49,7 +49,7 @@ export function impliedList(scope: DialectScope): SelectList {
   };
 }
 
-function readListed(scope: DialectScope, { columns }: SelectList): FragmentPart {
+function readListed(scope: DialectScope, { columns }: SelectList): FragmentPiece {
   const { cursor, aliases } = scope;
   const prefix =
     isName(cursor.peek()) && cursor.peek(1).key === ':' ? unquoted(cursor.next()) : undefined;
@@ -117,7 +117,7 @@ function starColumns(
   );
 }
 
-function readStar(scope: DialectScope, list: SelectList): FragmentPart {
+function readStar(scope: DialectScope, list: SelectList): FragmentPiece {
   const { cursor } = scope;
   const tokens = cursor.take('*') ?? [cursor.name(), cursor.next(), cursor.next()];
   let columns = starColumns(scope, tokens.length > 1 ? folded(unquoted(tokens[0]!)) : undefined);
@@ -125,7 +125,7 @@ function readStar(scope: DialectScope, list: SelectList): FragmentPart {
     cursor.unsupported('* takes no pattern; list the columns, or write * EXCLUDE (…)');
   if (cursor.sees('except', '(')) cursor.unsupported('write * EXCLUDE (…) instead of EXCEPT');
   const isModified = cursor.sees('exclude|replace|rename');
-  const replacements: FragmentPart[] = [];
+  const replacements: FragmentPiece[] = [];
   while (cursor.sees('exclude|replace|rename')) {
     const { key } = cursor.next();
     const modify = (): undefined => {

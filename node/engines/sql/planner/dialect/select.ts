@@ -7,7 +7,7 @@ import { readExpression, readKey } from './expressions.ts';
 import {
   commaList,
   emit,
-  type FragmentPart,
+  type FragmentPiece,
   innerFragments,
   keyAt,
   type SqlFragment,
@@ -36,7 +36,7 @@ export function readSelect(outer: DialectScope): TranslatedSelect {
     const { scope, sql: withClause } = readWith({ ...outer, hasNullsLast: false, unnested: null });
     let hasParentheses = cursor.sees('(');
     const first = readPart(scope, true);
-    const parts: FragmentPart[] = [withClause, first.sql];
+    const parts: FragmentPiece[] = [withClause, first.sql];
     let isMixed = false;
     while (cursor.sees(setOperators)) {
       if (cursor.sees('intersect|except', 'all')) cursor.unsupported(constructAdvice.exceptAll);
@@ -57,7 +57,7 @@ export function readSelect(outer: DialectScope): TranslatedSelect {
   });
 }
 
-function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPart } {
+function readWith(outer: DialectScope): { scope: DialectScope; sql?: FragmentPiece } {
   const { cursor } = outer;
   if (!cursor.sees('with')) return { scope: outer };
   cursor.spend(outer.common.size);
@@ -165,7 +165,7 @@ function readValues(scope: DialectScope): TranslatedSelect {
     columns.push(`column${columns.length + 1}`);
     return readExpression(scope);
   };
-  const row = (): FragmentPart => {
+  const row = (): FragmentPiece => {
     columns = [];
     return [cursor.expect('('), commaList(cursor, cell), cursor.expect(')')];
   };
@@ -201,7 +201,7 @@ function readCore(scope: DialectScope): SelectCore {
   const start = cursor.at;
   const fromStart = findClause(cursor, 'from');
   cursor.at = fromStart ?? start;
-  const from: FragmentPart[] = fromStart === null ? [] : [cursor.next(), readSources(scope)];
+  const from: FragmentPiece[] = fromStart === null ? [] : [cursor.next(), readSources(scope)];
   const fromEnd = cursor.at;
   const isFromFirst = fromStart === start;
   if (!isFromFirst) cursor.at = start;
@@ -254,9 +254,9 @@ function readCore(scope: DialectScope): SelectCore {
   };
 }
 
-function readWindows(scope: DialectScope): FragmentPart {
+function readWindows(scope: DialectScope): FragmentPiece {
   const { cursor } = scope;
-  const definition = (): FragmentPart => [
+  const definition = (): FragmentPiece => [
     cursor.name(),
     cursor.expect('as'),
     withoutAliases(sequence(readWindow(scope, readExpression)), scope),
@@ -264,7 +264,7 @@ function readWindows(scope: DialectScope): FragmentPart {
   return cursor.sees('window') ? [cursor.next(), commaList(cursor, definition)] : [];
 }
 
-function readGroupBy(scope: DialectScope, list: SelectList): FragmentPart {
+function readGroupBy(scope: DialectScope, list: SelectList): FragmentPiece {
   const { cursor } = scope;
   const words = cursor.take('group', 'by');
   if (words === undefined) return undefined;
@@ -309,12 +309,12 @@ function readOrderBy(
   scope: DialectScope,
   columns: KnownColumns,
   listed?: SelectList,
-): { sql: FragmentPart; terms: readonly OrderTerm[] } {
+): { sql: FragmentPiece; terms: readonly OrderTerm[] } {
   const { cursor } = scope;
   const words = cursor.take('order', 'by');
   const terms: OrderTerm[] = [];
   if (words === undefined) return { sql: undefined, terms };
-  const add = (expr: SqlFragment, direction: FragmentPart): FragmentPart => {
+  const add = (expr: SqlFragment, direction: FragmentPiece): FragmentPiece => {
     terms.push({ expr, direction });
     return [expr, direction];
   };
@@ -349,14 +349,14 @@ function readOrderBy(
   return { sql: [words, list], terms };
 }
 
-function readLimit(scope: DialectScope): FragmentPart {
+function readLimit(scope: DialectScope): FragmentPiece {
   const { cursor } = scope;
-  const readOffset = (): FragmentPart =>
+  const readOffset = (): FragmentPiece =>
     cursor.sees('offset')
       ? [cursor.next(), readExpression(scope), cursor.take('row|rows') && '']
       : undefined;
   const early = readOffset();
-  let limit: FragmentPart;
+  let limit: FragmentPiece;
   if (cursor.take('limit', 'all|null')) limit = ' limit -1';
   else if (cursor.sees('limit')) {
     if (/^(%|percent)$/.test(cursor.peek(2).key)) cursor.unsupported(constructAdvice.percent);

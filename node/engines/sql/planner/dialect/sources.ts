@@ -5,14 +5,14 @@ import { folded, quoted } from '../syntax.ts';
 import { constructAdvice, functionAdvice } from './advice.ts';
 import { readExpression, readLabel, seesSubquery } from './expressions.ts';
 import { isFileFunction, readFileFunction } from './file-functions.ts';
-import { commaList, emit, type FragmentPart, sequence, termsOf } from './fragment.ts';
+import { commaList, emit, type FragmentPiece, sequence, termsOf } from './fragment.ts';
 import { readPivotClause } from './reshape.ts';
 import type { DialectScope, SourceTable } from './scope.ts';
 import { isName, type TokenCursor, unquoted } from './tokens.ts';
 
 const joinWords = 'natural|left|right|full|inner|cross|outer';
 
-export function readAlias(cursor: TokenCursor): { sql: FragmentPart; name: string } | undefined {
+export function readAlias(cursor: TokenCursor): { sql: FragmentPiece; name: string } | undefined {
   const as = cursor.take('as');
   if (
     !as &&
@@ -23,7 +23,7 @@ export function readAlias(cursor: TokenCursor): { sql: FragmentPart; name: strin
 }
 
 /** Reads names in parentheses. */
-export function readNames(cursor: TokenCursor): { sql: FragmentPart; names: readonly string[] } {
+export function readNames(cursor: TokenCursor): { sql: FragmentPiece; names: readonly string[] } {
   const names: string[] = [];
   const open = cursor.expect('(');
   const list = commaList(cursor, () => {
@@ -67,7 +67,7 @@ function seesSensitiveJoin(cursor: TokenCursor): boolean {
 }
 
 /** @param isOperand - Whether to stop at a comma. */
-export function readSources(scope: DialectScope, isOperand = false): FragmentPart {
+export function readSources(scope: DialectScope, isOperand = false): FragmentPiece {
   const { cursor, sources } = scope;
   const first = sources.length;
   const parts = [readSource(scope)];
@@ -119,7 +119,7 @@ function refuseExtensions(cursor: TokenCursor): void {
     cursor.unsupported(constructAdvice.sample);
 }
 
-function readSource(scope: DialectScope): FragmentPart {
+function readSource(scope: DialectScope): FragmentPiece {
   const { cursor } = scope;
   const { offset } = cursor.peek();
   if (cursor.sees('(') && !seesSubquery(cursor) && !cursor.sees('(', 'pivot|unpivot'))
@@ -169,7 +169,7 @@ function seesListTable(cursor: TokenCursor): boolean {
 }
 
 /** `unnest`, `generate_series` or `range`, with its alias. */
-function readListTable(scope: DialectScope): FragmentPart {
+function readListTable(scope: DialectScope): FragmentPiece {
   const { cursor } = scope;
   cursor.take('lateral');
   const { key } = cursor.next();
@@ -253,7 +253,7 @@ export function readTable(scope: DialectScope): SourceTable {
   return { sql, columns: tableFunctionColumns, qualifiers: [name] };
 }
 
-function fileTable({ files }: DialectScope, name: string, sql: FragmentPart): SourceTable {
+function fileTable({ files }: DialectScope, name: string, sql: FragmentPiece): SourceTable {
   const columns =
     files.find((file) => file.name === name)?.columns.map((column) => column.name) ?? null;
   return {

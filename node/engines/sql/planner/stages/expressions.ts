@@ -21,7 +21,7 @@ import {
   separated,
   sql,
   type Term,
-  type TermPart,
+  type TermPiece,
   type TermType,
 } from './terms.ts';
 
@@ -66,7 +66,7 @@ const prefixes = { BitwiseNot: '~', Negative: '-', Not: 'not ', Positive: '+' } 
 export function termOfExpr(expr: Expr, scope: TermScope): Term {
   const { term } = scope;
   const not = 'not' in expr && expr.not ? ' not' : '';
-  const optional = (keyword: string, operand: Expr | undefined): TermPart[] =>
+  const optional = (keyword: string, operand: Expr | undefined): TermPiece[] =>
     clause(keyword, operand ? [term(operand)] : []);
   if (isCall(expr)) return callTerm(expr, scope);
   switch (expr.type) {
@@ -142,7 +142,7 @@ export function sortTerm({ order, nulls }: SortedColumn, term: Term): SortTerm {
 
 /** The arguments are its first operands. In an aggregate, the filter is the last one. */
 function callTerm(call: SqlCall, { term, json, windows }: TermScope): Term {
-  const sorted = (columns: readonly SortedColumn[] = []): TermPart[] =>
+  const sorted = (columns: readonly SortedColumn[] = []): TermPiece[] =>
     orderClause(columns.map((column) => sortTerm(column, term(column.expr))));
   const { distinctness, orderBy } =
     call.type === 'FunctionCallExpr' ? call : ({} as Partial<Record<string, never>>);

@@ -17,13 +17,13 @@ import {
   separated,
   sql,
   type Term,
-  type TermPart,
+  type TermPiece,
   type TermTable,
   uniqueTerm,
 } from './terms.ts';
 
 export type Fragment = {
-  readonly from: readonly TermPart[];
+  readonly from: readonly TermPiece[];
   readonly where: readonly Term[];
   readonly columns: ReadonlySet<Term>;
   /** The first table of FROM, and whether FROM is nothing else. */
@@ -116,7 +116,7 @@ export function neededColumns({ columns }: Fragment, needed: readonly Term[]): T
   return columnsOf(needed).filter((column) => columns.has(column));
 }
 
-export function sourceClauses({ from, where }: Pick<Fragment, 'from' | 'where'>): TermPart[] {
+export function sourceClauses({ from, where }: Pick<Fragment, 'from' | 'where'>): TermPiece[] {
   return [' from ', ...from, ...clause('where', where, ' and ')];
 }
 
@@ -155,7 +155,7 @@ export const unchanged = (columns: readonly Term[]): Definition[] =>
 export function projected(
   fragment: Fragment,
   definitions: readonly Definition[],
-  tail?: readonly TermPart[],
+  tail?: readonly TermPiece[],
 ): Fragment {
   const renames = new Map(definitions.map(([column, term]) => [term.key, column]));
   const keys = fragment.keys.map((key) => renames.get(key.key) ?? newColumn());

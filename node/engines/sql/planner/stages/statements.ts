@@ -13,7 +13,7 @@ import {
   separated,
   sql,
   type Term,
-  type TermPart,
+  type TermPiece,
   type TermTable,
 } from './terms.ts';
 
@@ -51,7 +51,7 @@ class StatementPrinter {
    * A table's column always has an affinity, which `+` removes. That also disables the index, so it
    * is left out of an equality unless it matters, which is only beside text.
    */
-  print(part: TermPart, mayBeBare = false): string {
+  print(part: TermPiece, mayBeBare = false): string {
     if (typeof part === 'string') return part;
     if (part.table !== undefined) return this.table(part.table);
     if (part.nameOf !== undefined) return this.name(part.nameOf);

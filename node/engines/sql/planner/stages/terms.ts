@@ -21,12 +21,12 @@ export type TermTable = {
   readonly from: number | ExchangedTable;
 };
 
-export type TermPart = string | Term;
+export type TermPiece = string | Term;
 
 export type Term = TermType & {
   /** The same for equal expressions. */
   readonly key: string;
-  readonly parts: readonly TermPart[];
+  readonly parts: readonly TermPiece[];
   /** The columns that it reads. A column lists itself. */
   readonly columns: readonly Term[];
   /** Whether its collation comes from COLLATE, which takes precedence over that of a column. */
@@ -90,7 +90,7 @@ export function columnsOf(terms: readonly Term[]): Term[] {
   return [...new Set(terms.flatMap(({ columns }) => columns))];
 }
 
-export function newTerm(parts: readonly TermPart[], fields: Partial<Term> = {}): Term {
+export function newTerm(parts: readonly TermPiece[], fields: Partial<Term> = {}): Term {
   let key = '';
   for (const part of parts) {
     key += typeof part === 'string' ? part : part.key;
@@ -112,7 +112,7 @@ export function newTerm(parts: readonly TermPart[], fields: Partial<Term> = {}):
 /** Builds a term from a template, as in sql`min(${column})`. */
 export function sql(
   texts: TemplateStringsArray,
-  ...values: readonly (TermPart | readonly TermPart[])[]
+  ...values: readonly (TermPiece | readonly TermPiece[])[]
 ): Term {
   return newTerm(texts.flatMap((text, at) => [text, values[at] ?? []].flat()));
 }
@@ -120,12 +120,12 @@ export function sql(
 export const nullTerm: Term = sql`null`;
 export const oneTerm: Term = sql`1`;
 
-export function separated(terms: readonly Term[], separator = ','): TermPart[] {
+export function separated(terms: readonly Term[], separator = ','): TermPiece[] {
   return terms.flatMap((term, at) => (at === 0 ? [term] : [separator, term]));
 }
 
 /** A clause such as ` where a and b`; nothing if it has no terms. */
-export function clause(keyword: string, terms: readonly Term[], separator = ','): TermPart[] {
+export function clause(keyword: string, terms: readonly Term[], separator = ','): TermPiece[] {
   return terms.length === 0 ? [] : [` ${keyword} `, ...separated(terms, separator)];
 }
 
@@ -134,7 +134,7 @@ export function asKey(term: Term): Term {
   return term.columns.length === 0 ? sql`coalesce(${term},null)` : term;
 }
 
-export function orderClause(order: readonly SortTerm[]): TermPart[] {
+export function orderClause(order: readonly SortTerm[]): TermPiece[] {
   const terms = order.map(
     ({ term, isDescending, areNullsLast }) =>
       sql`${asKey(term)}${isDescending ? ' desc' : ''} nulls ${areNullsLast ? 'last' : 'first'}`,

@@ -21,7 +21,7 @@ import {
   separated,
   sql,
   type Term,
-  type TermPart,
+  type TermPiece,
   type TermType,
   termsOf,
 } from './terms.ts';
@@ -53,7 +53,7 @@ export function verbatim(
     changes.push({ span: name.span, term: sql`${tables.get(identity)!}${alias}` });
     return false;
   });
-  const parts: TermPart[] = [];
+  const parts: TermPiece[] = [];
   let { offset } = root.span;
   const copyUpTo = (end: number): string =>
     textOf(text, { offset, length: end - offset }, names.edits);

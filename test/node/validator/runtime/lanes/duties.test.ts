@@ -5,10 +5,10 @@
 import { describe, expect, test } from 'vitest';
 import { immediate, runInSlices } from '../../../../../node/base/async.ts';
 import {
-  type DutiesParts,
+  type DutiesDeps,
   startDuties,
 } from '../../../../../node/validator/runtime/lanes/duties.ts';
-import type { LaneParts } from '../../../../../node/validator/runtime/lanes/execute.ts';
+import type { LaneDeps } from '../../../../../node/validator/runtime/lanes/execute.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import type { Duty } from '../../../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../../../protocol/replica/input.ts';
@@ -24,7 +24,7 @@ function dutyOf(name: string, lane: number): Duty {
 type Hold = { readonly key: string; readonly letGo: () => void };
 
 /** Duties whose lanes wait for their program until the test releases them, and then abstain. */
-function scene(limits: Partial<DutiesParts>) {
+function scene(limits: Partial<DutiesDeps>) {
   const began: string[] = [];
   const holds = new Map<string, Hold>();
   const outcomes: [string, LaneOutcome][] = [];
@@ -37,9 +37,9 @@ function scene(limits: Partial<DutiesParts>) {
           holds.set(key, { key, letGo: () => reject(new Error('nobody has it')) });
           signal.addEventListener('abort', () => reject(signal.reason), { once: true });
         });
-      const blobs: Partial<LaneParts['blobs']> = { pin: () => undefined, release: () => undefined };
-      const lane: Partial<LaneParts> = { fetch, blobs: blobs as LaneParts['blobs'] };
-      return lane as LaneParts;
+      const blobs: Partial<LaneDeps['blobs']> = { pin: () => undefined, release: () => undefined };
+      const lane: Partial<LaneDeps> = { fetch, blobs: blobs as LaneDeps['blobs'] };
+      return lane as LaneDeps;
     },
     finished: (key, outcome) => outcomes.push([key, outcome]),
     failed: (reason) => failures.push(reason),

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { immediate, wait } from '../../../../../node/base/async.ts';
 import type { Executor, FoldFuel, SubtaskRun } from '../../../../../node/base/interfaces.ts';
-import { type LaneParts, runLane } from '../../../../../node/validator/runtime/lanes/execute.ts';
+import { type LaneDeps, runLane } from '../../../../../node/validator/runtime/lanes/execute.ts';
 import { laneFetchCountMax } from '../../../../../node/validator/runtime/lanes/supply.ts';
 import { type Blobs, openBlobStore } from '../../../../../node/validator/storage/blobs/blobs.ts';
 import {
@@ -118,7 +118,7 @@ function dutyOf(input: object, subtasks: number, fuel: Partial<typeof limits> = 
   };
 }
 
-function partsOf(executor: Executor, fetch: LaneParts['fetch'] = async () => {}): LaneParts {
+function partsOf(executor: Executor, fetch: LaneDeps['fetch'] = async () => {}): LaneDeps {
   const told = { progress: () => undefined, keep: () => undefined, lie: false, refused: null };
   return { blobs, executor, fetch, ...told };
 }
@@ -282,7 +282,7 @@ describe('a lane', () => {
     let most = 0;
     let asked = 0;
     let missing = 1_000;
-    const fetch: LaneParts['fetch'] = async (cid) => {
+    const fetch: LaneDeps['fetch'] = async (cid) => {
       under += 1;
       asked += 1;
       most = Math.max(most, under);
@@ -307,7 +307,7 @@ describe('a lane', () => {
     const { executor } = adder();
     const duty = { ...dutyOf({ kind: 'generated', items: 20 }, 2), fetchTimeoutMs: 1 };
     const timeouts: number[] = [];
-    const slow: LaneParts['fetch'] = async (_cid, _max, signal, absentMsMax) => {
+    const slow: LaneDeps['fetch'] = async (_cid, _max, signal, absentMsMax) => {
       timeouts.push(absentMsMax);
       await wait(30);
       signal.throwIfAborted();
@@ -360,7 +360,7 @@ describe('the items of a lane', () => {
     await own.put(program());
     const list = await own.putList(cids);
     const fetched: number[] = [];
-    const fetch: LaneParts['fetch'] = async (cid) => {
+    const fetch: LaneDeps['fetch'] = async (cid) => {
       const at = cids.findIndex((one) => hex(one) === hex(cid));
       if (at < 0) return;
       fetched.push(at);

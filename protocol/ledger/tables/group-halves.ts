@@ -27,15 +27,15 @@ function halvesOf(orders: readonly OrderName[]): readonly number[] {
 }
 
 /**
- * Returns whether the running group was split, so that none of its orders ends.
+ * Returns whether the running group was halved, so that none of its orders ends.
  * @see spec/protocol/orders.md Z168
  */
-export function splitGroup(
+export function halveGroup(
   { cursor, rules, height }: TaskLedger,
   table: Uint8Array,
   failure: TableFailure,
 ): boolean {
-  if (!rules.features.splitGroups || !mayStemFromOneOrder(failure)) return false;
+  if (!rules.features.halvedGroups || !mayStemFromOneOrder(failure)) return false;
   const store = orderStore(cursor, table);
   const group = store.group().existing();
   const orders = group.orders.slice(0, group.result?.results.length);
