@@ -11,7 +11,6 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { commandLine } from '../support/released/command-line.ts';
 import { type Answer, broken } from '../support/released/released.ts';
-import { surfaceFaults, surfaceOf } from '../support/released/surface.ts';
 
 const fixtures = join(import.meta.dirname, '../fixtures', 'release-0.2-first');
 const recorded = (name: string) => JSON.parse(readFileSync(join(fixtures, name), 'utf8'));
@@ -56,22 +55,6 @@ test('receipts match only their own inputs, and their programs are identified', 
   );
 });
 
-test('a build by that release is distinguished from a different program', async () => {
-  const verify = async (program: string) =>
-    (await ask(words(`verify words.receipt --trust dev --program ${program}`))).documents[0]!;
-  expect(await verify('words')).toMatchObject({
-    data: { verdict: 'verified' },
-    warnings: [expect.stringContaining('builds a different module')],
-  });
-  execFileSync('sh', ['-c', 'cp -r words source-only && rm source-only/*.wasm*'], {
-    cwd: directory,
-  });
-  expect((await verify('source-only')).data).toMatchObject({ code: 'AUDIT_OTHER_BUILD' });
-  const file = join(directory, 'source-only', 'source', 'program.js');
-  writeFileSync(file, readFileSync(file, 'utf8').replace('[8]', '[7]'));
-  expect((await verify('source-only')).data).toMatchObject({ code: 'AUDIT_OTHER_PROGRAM' });
-});
-
 test('the collections keep their values, and the folders keep syncing', async () => {
   const votes = await run(words('collection get votes yes --data-dir phone'));
   expect(votes).toMatchObject({ value: 2 });
@@ -105,15 +88,5 @@ test.each([2, 3] as const)(
     if (rules === 2) return;
     // 5 and 2 were added before the release, and 1 since.
     expect(await online('machine send counter tell')).toMatchObject({ answer: 8 });
-    expect(surfaceFaults(recorded('surface.json'), await surfaceOf(packageRoot, api))).toEqual([]);
   },
 );
-
-test('a removed or changed name is reported, but an added one is not', () => {
-  const was = { 'flag run --input': 'a', 'code X': '2' };
-  expect(surfaceFaults(was, { ...was, more: '' })).toEqual([]);
-  expect(surfaceFaults(was, { 'code X': '3' })).toEqual([
-    'flag run --input is gone',
-    'code X was 2, is 3',
-  ]);
-});

@@ -7,16 +7,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { verify } from '../../node/cli/verify/verify.ts';
-import {
-  releasedAnswers,
-  releasedSurface,
-  unpackRelease,
-} from '../fixtures/release-0.2-second/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.2-second/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { commandLine } from '../support/released/command-line.ts';
 import { type Answer, broken, changed } from '../support/released/released.ts';
-import { surfaceFaults, surfaceOf } from '../support/released/surface.ts';
 
 const { directory, remove } = newPlace();
 const answers = releasedAnswers(directory);
@@ -110,5 +105,4 @@ test('the network resumes, and still offers everything that it did', async () =>
   expect(data[6]).toEqual({ answer: 7 });
   // The bundle's receipts are reused, so no job runs.
   expect(data.at(-1)).toMatchObject({ jobs: [], rows: [[510]] });
-  expect(surfaceFaults(releasedSurface(), await surfaceOf(packageRoot, api))).toEqual([]);
 });

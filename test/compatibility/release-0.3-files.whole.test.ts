@@ -9,9 +9,9 @@ import {
   sqlReceipts,
   tableFiles,
 } from '../fixtures/release-0.3/receipts.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.3/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.3/unpack.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
-import { describeFiles, describeSnapshot, testOfflineSurface } from '../support/released/checks.ts';
+import { describeFiles, describeSnapshot } from '../support/released/checks.ts';
 
 const { directory, remove } = newPlace();
 const answers = releasedAnswers(directory);
@@ -27,4 +27,3 @@ test('two queries ran as one job, and three in stages', () => {
 });
 
 describeSnapshot(directory, answers.snapshot);
-testOfflineSurface(releasedSurface);

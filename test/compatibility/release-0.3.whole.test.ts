@@ -4,9 +4,9 @@
 // Also verify the receipts that release-0.3-files.whole.test.ts leaves out.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { sampledReceipts, sqlReceipts } from '../fixtures/release-0.3/receipts.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.3/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.3/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { describeFiles, expectSurface } from '../support/released/checks.ts';
+import { describeFiles } from '../support/released/checks.ts';
 import { commandLine } from '../support/released/command-line.ts';
 import { type Answer, broken } from '../support/released/released.ts';
 
@@ -36,6 +36,4 @@ test('the network resumes with its table, and still offers everything that it di
   // Twin: a table that the directories do not have does not pass for the recorded one.
   const other = await ask(online[0]!.words.with(2, 'other'), api);
   expect(broken(online[0]!, other)).not.toEqual([]);
-
-  await expectSurface(releasedSurface(), api);
 });

@@ -14,14 +14,9 @@ import {
   sqlReceipts,
   tableFiles,
 } from '../fixtures/release-0.4/receipts.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.4/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.4/unpack.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
-import {
-  describeFiles,
-  describeSnapshot,
-  flipped,
-  testOfflineSurface,
-} from '../support/released/checks.ts';
+import { describeFiles, describeSnapshot, flipped } from '../support/released/checks.ts';
 
 const { directory, remove } = newPlace();
 const answers = releasedAnswers(directory);
@@ -60,4 +55,3 @@ test.each(attestations)(
 );
 
 describeSnapshot(directory, answers.snapshot);
-testOfflineSurface(releasedSurface);

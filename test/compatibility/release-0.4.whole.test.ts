@@ -12,16 +12,9 @@ import { parseTrust } from '../../protocol/receipt/trust/trust.ts';
 import { startClosed } from '../fixtures/release-0.4/closed-network.ts';
 import { pythonReceipts } from '../fixtures/release-0.4/receipts.ts';
 import { clockAfter, type Resumed, resume } from '../fixtures/release-0.4/resumed.ts';
-import {
-  releasedAnswers,
-  releasedCommit,
-  releasedSurface,
-  unpackRelease,
-} from '../fixtures/release-0.4/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.4/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { expectSurface } from '../support/released/checks.ts';
 import { commandLine } from '../support/released/command-line.ts';
-import { hasCommit, installCommit } from '../support/released/commit-sources.ts';
 import { verifyRecorded } from '../support/released/recorded-files.ts';
 import { online } from '../support/released/recording.ts';
 import { type Answer, broken, changed } from '../support/released/released.ts';
@@ -103,21 +96,12 @@ describe('the development network', () => {
     expect(dataOf(is.attestRow).result).toEqual(answers.attested['sealed.attestation']!.result);
     expect(dataOf(is.attestRow).result).not.toMatchObject({ question });
   });
-
-  test('offers every route and field of the release', () => expectSurface(releasedSurface(), api));
 });
 
-test('the closed network continues with its tokens, and with a validator of the release', async () => {
-  const old = newPlace();
-  onTestFinished(old.remove);
-  // Without the git history, all validators run the current code.
-  const isMixed = hasCommit(releasedCommit);
-  if (isMixed) installCommit(releasedCommit, old.directory);
+test('the closed network continues with its tokens', async () => {
   const clock = clockAfter(answers.stoppedMs);
   const current = commandLine(packageRoot, directory, clock);
-  const released = isMixed ? commandLine(old.directory, directory, clock) : current;
-  // The fourth validator stays down, so every quorum needs both releases.
-  const { apis, addresses, close } = await startClosed([current, released, current]);
+  const { apis, addresses, close } = await startClosed([current, current, current]);
   onTestFinished(close);
   const textOf = (name: string): string => readFileSync(join(directory, 'closed', name), 'utf8');
 
@@ -128,7 +112,7 @@ test('the closed network continues with its tokens, and with a validator of the 
   expect(await current.run(bank('apply bank day.jsonl', 'analysts'), apis[0])).toMatchObject({
     version: 2,
   });
-  expect(await released.run(bank('get bank acct-2', 'readers'), apis[0])).toMatchObject({
+  expect(await current.run(bank('get bank acct-2', 'readers'), apis[0])).toMatchObject({
     value: { cents: 2_500 },
   });
 

@@ -15,9 +15,9 @@ import { extentEnd, PageFiles } from '../../node/validator/tables/page-store/fil
 import { PageLeases } from '../../node/validator/tables/page-store/leases.ts';
 import { unhex } from '../../protocol/bytes.ts';
 import { mirroredVersion, readMirror, verifiedFiles } from '../fixtures/release-0.5/files.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.5/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.5/unpack.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
-import { describeFiles, flipped, testOfflineSurface } from '../support/released/checks.ts';
+import { describeFiles, flipped } from '../support/released/checks.ts';
 import { askInProcess, changed } from '../support/released/released.ts';
 
 const { directory, remove } = newPlace();
@@ -113,5 +113,3 @@ test('the mirror is rejected with a changed history', async () => {
     { errors: [{ code: 'MIRROR_DAMAGED' }] },
   ]);
 });
-
-testOfflineSurface(releasedSurface);

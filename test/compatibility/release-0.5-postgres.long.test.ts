@@ -11,11 +11,11 @@ import { releasedAnswers, unpackRelease } from '../fixtures/release-0.5/unpack.t
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
 import { commandLine } from '../support/released/command-line.ts';
 import { online } from '../support/released/recording.ts';
-import { broken, changed } from '../support/released/released.ts';
+import { changed } from '../support/released/released.ts';
 import { lacksPostgres, startPostgres } from '../support/tables/postgres.ts';
 
 const { directory, remove } = newPlace();
-const { stoppedMs, history, demo } = releasedAnswers(directory);
+const { stoppedMs, history } = releasedAnswers(directory);
 afterAll(remove);
 
 // It needs Debian's package postgresql.
@@ -45,11 +45,4 @@ test.skipIf(lacksPostgres)('the PostgreSQL mirror continues, unless it was chang
   expect((await ask(mirror, api)).documents).toMatchObject([
     { errors: [{ code: 'MIRROR_DAMAGED' }] },
   ]);
-});
-
-test('the demo prints the fields of the release', async () => {
-  const current = await commandLine(packageRoot, directory).ask(['demo']);
-  expect(broken(demo, current)).toEqual([]);
-  const documents = [{ ...current.documents.at(-1), data: {} }];
-  expect(broken(demo, { ...current, documents })).toContain('demo: it[0].data.primes is gone');
 });

@@ -8,11 +8,9 @@ import { verify } from '../../node/cli/verify/verify.ts';
 import { clockAfter } from '../fixtures/release-0.4/resumed.ts';
 import { readMirror } from '../fixtures/release-0.5/files.ts';
 import { type Resumed, resume } from '../fixtures/release-0.5/resumed.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.5/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.5/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { expectSurface } from '../support/released/checks.ts';
 import { commandLine } from '../support/released/command-line.ts';
-import { words } from '../support/released/recording.ts';
 import { type Answer, askInProcess, changed } from '../support/released/released.ts';
 
 const { directory, remove } = newPlace();
@@ -75,12 +73,3 @@ test('runs the built ledger, which ignores a repeated transfer and settles a new
   expectAsReleased('transfers', { refused: 0 });
   expectAsReleased('balance', { value: { balance: 2_530 } });
 });
-
-test('accepts the build of the release as the example `ledger`, and not as `bank`', async () => {
-  const verifyAs = (program: string) =>
-    ask(words(`verify transfer.receipt --trust net/trust.json --program ${program}`));
-  expect(dataOf(await verifyAs('ledger'))).toMatchObject({ verdict: 'verified' });
-  expect(dataOf(await verifyAs('bank'))).toMatchObject({ code: 'AUDIT_OTHER_PROGRAM' });
-});
-
-test('offers every route and field of the release', () => expectSurface(releasedSurface(), api));

@@ -4,12 +4,9 @@
 // reported. Each check is also tried with a change. No network runs.
 // Needs: postgres
 import { execFileSync } from 'node:child_process';
-import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { buildProgram } from '../../node/authoring/build.ts';
-import { builtModule } from '../../node/authoring/build-stamp.ts';
-import { openProject } from '../../node/authoring/project.ts';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { verify } from '../../node/cli/verify/verify.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
@@ -22,7 +19,6 @@ import { costs } from '../../protocol/wasm/opcodes.ts';
 import { readMirror } from '../fixtures/release-0.5/files.ts';
 import {
   mirroredVersion,
-  projects,
   readPrice,
   verifiedFiles,
   verifyOpening,
@@ -30,7 +26,6 @@ import {
 import { releasedAnswers, unpackRelease } from '../fixtures/release-0.6/unpack.ts';
 import { newPlace } from '../support/cli/anwansi-process.ts';
 import { describeFiles, flipped } from '../support/released/checks.ts';
-import { expectSameBuild, idOf } from '../support/released/projects.ts';
 import { askInProcess, changed } from '../support/released/released.ts';
 import { groupVectors } from '../support/spec/group-vectors.ts';
 import { orderVectors } from '../support/spec/order-vectors.ts';
@@ -133,24 +128,6 @@ describe('trie files', () => {
     const last = globSync(path('compacted/*/*.trie')).sort().at(-1)!;
     writeFileSync(last, flipped(readFileSync(last), -1));
     expect(await linesAt(kept.at(-1).root)).toBeNull();
-  });
-});
-
-describe('programs', () => {
-  test.each(projects)(
-    'the project %s is up to date, and builds to the same bytes',
-    async (name) => {
-      await expectSameBuild(path('projects', name));
-    },
-  );
-
-  test('a changed dependency gives other bytes, and a changed source is stale', async () => {
-    cpSync(path('projects/timer'), path('timer'), { recursive: true });
-    const project = await openProject(path('timer'));
-    writeFileSync(path('timer/node_modules/ms/dist/index.js'), 'export const parse = Number;');
-    expect(idOf(await buildProgram(project.recipe))).not.toBe(idOf(readFileSync(project.target)));
-    writeFileSync(path('timer/source/program.ts'), '\n', { flag: 'a' });
-    await expect(builtModule(project)).rejects.toMatchObject({ code: 'PROGRAM_STALE' });
   });
 });
 

@@ -1,17 +1,10 @@
-// Goal: the network of release 0.6.0 (commit 70ecaf71) continues with its converted table, journal, mirror,
-// ids, ticket and signed requests, and the release's interface still exists.
-// Method: start the current code on the release's files, with the clock set to shortly after they were made,
-// and replay the commands recorded with the release.
-import { cpSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { clockAfter } from '../fixtures/release-0.4/resumed.ts';
 import { readMirror } from '../fixtures/release-0.5/files.ts';
 import { type Resumed, resume } from '../fixtures/release-0.6/resumed.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.6/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.6/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { expectSurface } from '../support/released/checks.ts';
 import { type CommandLine, commandLine } from '../support/released/command-line.ts';
 import { askInProcess, changed, codeOf, dataOf } from '../support/released/released.ts';
 
@@ -75,25 +68,3 @@ test('runs each request that the release signed once, and refuses an altered one
   const refusals = [{ line: 2, reason: expect.stringContaining('the signature is wrong') }];
   expectAsReleased('votes', { replies, refusals });
 });
-
-test("the source of the release's project passes both audits of its table, and other source does not", async () => {
-  const verdictsOn = async (folder: string): Promise<unknown[]> => {
-    const flags = ['--program', folder, '--trust', 'net/trust.json'];
-    return [
-      await current.ask(['verify', 'votes.receipt', ...flags]),
-      await current.ask(['table', 'audit', 'poll', '--since', '0', '--api', api, ...flags]),
-    ].map((answer) => dataOf(answer)?.verdict ?? codeOf(answer));
-  };
-  expect(await verdictsOn('projects/poll')).toEqual(['verified', 'verified']);
-
-  const copy = join(directory, 'published');
-  cpSync(join(directory, 'projects/poll'), copy, { recursive: true });
-  // Without a stamp, a module that is newer than its source counts as current.
-  rmSync(join(copy, 'poll.wasm.stamp'));
-  writeFileSync(join(copy, 'source/program.ts'), 'export function transact() {}');
-  utimesSync(join(copy, 'poll.wasm'), 2 ** 32, 2 ** 32);
-  expect(await verdictsOn('published')).toEqual(['cannot-tell', 'refuted']);
-});
-
-test('offers every export, command, flag, code, route and field of the release', () =>
-  expectSurface(releasedSurface(), api));

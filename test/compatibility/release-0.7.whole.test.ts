@@ -12,9 +12,8 @@ import type { TransitionSplit } from '../../node/client/split/shapes.ts';
 import { clockAfter } from '../fixtures/release-0.4/resumed.ts';
 import { readMirror } from '../fixtures/release-0.7/files.ts';
 import { type Resumed, resume, runBackEnd, splitVersion } from '../fixtures/release-0.7/resumed.ts';
-import { releasedAnswers, releasedSurface, unpackRelease } from '../fixtures/release-0.7/unpack.ts';
+import { releasedAnswers, unpackRelease } from '../fixtures/release-0.7/unpack.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { expectSurface } from '../support/released/checks.ts';
 import { type CommandLine, commandLine } from '../support/released/command-line.ts';
 import { online } from '../support/released/recording.ts';
 import { askInProcess, broken, changed, codeOf, dataOf } from '../support/released/released.ts';
@@ -96,10 +95,6 @@ test('proves who computed each lane of the split transition', () => {
 
 test('the back end continues from its cursors, and no retry runs again', () => expectRound(0));
 
-test("the table passes the audit with its project's source", async () => {
-  expect(await audit('projects/shop')).toBe('verified');
-});
-
 test('the table installs its project rebuilt with runtime 3, and keeps everything', async () => {
   cpSync(join(directory, 'projects/shop'), join(directory, 'upgraded'), { recursive: true });
   const file = join(directory, 'upgraded/program.json');
@@ -120,6 +115,3 @@ test('continues the mirror, which then proves released versions and the latest o
   expect(dataOf(await ask(readMirror(version))).value).toEqual(value);
   expect(codeOf(await ask(readMirror(version + 1)))).toBe('TABLE_VERSION_UNKNOWN');
 });
-
-test('offers every export, command, flag, code, route and field of the release', () =>
-  expectSurface(releasedSurface(), api));

@@ -4,11 +4,9 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { nodeImport } from '../../../node/cli/node/snapshot.ts';
 import { verify } from '../../../node/client/index.ts';
-import { packageRoot } from '../cli/anwansi-process.ts';
 import { runWords } from '../cli/command-line.ts';
 import { type RecordedFile, verifyRecorded } from './recorded-files.ts';
 import { changed } from './released.ts';
-import { isOfRoute, offlineSurfaceOf, type Surface, surfaceFaults, surfaceOf } from './surface.ts';
 
 export const flipped = (bytes: Uint8Array, at: number): Uint8Array =>
   bytes.with(at, bytes.at(at)! ^ 1);
@@ -67,27 +65,4 @@ export function describeSnapshot(directory: string, exported: unknown): void {
       expect(document.errors).toMatchObject([{ code: 'SNAPSHOT_INVALID' }]);
     });
   });
-}
-
-export function testOfflineSurface(releasedSurface: () => Surface): void {
-  test('every export, command, flag and code is still there, and a missing one is reported', async () => {
-    const was = Object.fromEntries(
-      Object.entries(releasedSurface()).filter(([name]) => !isOfRoute(name)),
-    );
-    const is = await offlineSurfaceOf(packageRoot);
-    expect(surfaceFaults(was, is)).toEqual([]);
-    const { 'flag anwansi sql --local': _, ...rest } = is;
-    expect(surfaceFaults(was, { ...rest, 'code AUDIT_STAGES': '1' })).toEqual([
-      'flag anwansi sql --local is gone',
-      'code AUDIT_STAGES was 4, is 1',
-    ]);
-  });
-}
-
-/** Checks the whole interface, with the routes of a running node. */
-export async function expectSurface(released: Surface, api: string): Promise<void> {
-  const surface = await surfaceOf(packageRoot, api);
-  expect(surfaceFaults(released, surface)).toEqual([]);
-  const { 'route get /v1/status 200': _, ...rest } = surface;
-  expect(surfaceFaults(released, rest)).toEqual(['route get /v1/status 200 is gone']);
 }

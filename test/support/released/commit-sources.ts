@@ -1,14 +1,6 @@
 /** Extracts the sources of an earlier commit from the repository's git history. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  unlinkSync,
-} from 'node:fs';
+import { mkdirSync, readdirSync, symlinkSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../cli/anwansi-process.ts';
 
@@ -36,10 +28,4 @@ export function installCommit(commit: string, folder: string): void {
   const copy = ['--archive', '--remove-destination', ...names.map((name) => join(from, name)), to];
   // Hard links are faster, but work only within one file system.
   if (spawnSync('cp', ['--link', ...copy]).status !== 0) execFileSync('cp', copy);
-  const { dependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
-  if (!dependencies['@chainsafe/libp2p-gossipsub'].endsWith('@17.1.1')) return;
-  // Releases up to 0.5 shipped with this version. With a later one, 0.5 would receive no gossip.
-  const gossipsub = join(to, '@chainsafe/libp2p-gossipsub');
-  rmSync(gossipsub, { recursive: true });
-  renameSync(join(to, 'gossipsub-17.1'), gossipsub);
 }
