@@ -9,7 +9,7 @@ import type { TableSession } from '../session.ts';
 
 /** How a new table stores its rows. Format 2 needs protocol version 6. */
 export type TableFormatOptions = {
-  /** Format 2 suits small writes to a large table. Default: 1, or 2 with a separator or `transact`. */
+  /** Default: 2, or 1 if the network's rules have no format 2. In format 1, a row proof shows other rows. */
   readonly tableFormat?: 1 | 2 | undefined;
   /** Rows whose keys are equal up to this text of 1 to 8 bytes are stored together, in key order. */
   readonly separator?: string | null | undefined;
@@ -25,12 +25,16 @@ export function checkHasFormat2({ genesis }: TableSession, status: Pick<Status, 
     );
 }
 
-/** @throws TableError TABLE_MALFORMED, TABLE_NEEDS_FORMAT_2 */
+/**
+ * @param hasFormat2 - Whether the network's rules have format 2.
+ * @throws TableError TABLE_MALFORMED, TABLE_NEEDS_FORMAT_2
+ */
 export function chosenFormat(
   options: TableFormatOptions,
-  hasTransact = false,
+  { hasTransact, hasFormat2 }: Readonly<Record<'hasTransact' | 'hasFormat2', boolean>>,
 ): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
-  const { separator = null, tableFormat = separator !== null || hasTransact ? 2 : 1 } = options;
+  const { separator = null } = options;
+  const { tableFormat = hasFormat2 || hasTransact || separator !== null ? 2 : 1 } = options;
   const isText = typeof separator === 'string' && separator.isWellFormed();
   const fits = isText && separator !== '' && utf8(separator).length <= separatorBytesMax;
   refuseFlaws([

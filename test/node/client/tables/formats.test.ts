@@ -9,14 +9,23 @@ import { suggestConversion } from '../../../../node/client/tables/legacy/paged-w
 import type { OrderBasis } from '../../../../node/client/tables/session.ts';
 import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 
+const current = { hasTransact: false, hasFormat2: true };
+
 test.each<[TableFormatOptions, number, string | null]>([
-  [{}, 1, null],
+  [{}, 2, null],
   [{ tableFormat: 1, separator: null }, 1, null],
   [{ tableFormat: 2 }, 2, null],
   [{ separator: '/' }, 2, '/'],
   [{ tableFormat: 2, separator: 'éééé' }, 2, 'éééé'],
 ])('%j gives format %i', (options, tableFormat, separator) => {
-  expect(chosenFormat(options)).toEqual({ tableFormat, separator });
+  expect(chosenFormat(options, current)).toEqual({ tableFormat, separator });
+});
+
+test('under rules without format 2, only a table that needs it asks for it', () => {
+  const old = { ...current, hasFormat2: false };
+  expect(chosenFormat({}, old).tableFormat).toBe(1);
+  expect(chosenFormat({ separator: '/' }, old).tableFormat).toBe(2);
+  expect(chosenFormat({}, { ...old, hasTransact: true }).tableFormat).toBe(2);
 });
 
 test.each<[object, string]>([
@@ -28,7 +37,7 @@ test.each<[object, string]>([
   [{ separator: 7 }, '1 to 8 bytes'],
   [{ tableFormat: 1, separator: '/' }, 'needs table format 2'],
 ])('%j is rejected', (options, text) => {
-  expect(() => chosenFormat(options)).toThrow(text);
+  expect(() => chosenFormat(options, current)).toThrow(text);
 });
 
 test.each([
