@@ -13,6 +13,7 @@
 import { randomBytes } from 'node:crypto';
 import { defaultRules, isKnownVersion, latestRules } from '../../protocol/versions.ts';
 import { defaultHost, defaultSeatCount } from '../base/defaults.ts';
+import { checkNewNetworkRules } from '../base/new-network-rules.ts';
 import { checkNodeVersion } from '../base/node-version.ts';
 import { warnIfUnreleased } from '../base/unreleased-rules.ts';
 import type { Client } from '../client/http/http.ts';
@@ -35,7 +36,7 @@ export type EmbeddedNetwork = {
 
 /**
  * Starts validators with publicly known keys, connected over loopback.
- * @throws RangeError; NODE_TOO_OLD; ExecutorError if this computer cannot run the sandbox
+ * @throws RangeError; NODE_TOO_OLD; NETWORK_RULES_TOO_OLD; ExecutorError if this computer cannot run the sandbox
  * @example
  * ```ts
  * import { run } from 'anwansi/client';
@@ -58,7 +59,7 @@ export async function startNetwork({
 }: {
   /** Number of validators, 4 to 31 (default: 7). */
   readonly seats?: number;
-  /** Version of the network's rules, 1 to 7 (default: 7). */
+  /** Version of the network's rules, 7 or later (default: 7). */
   readonly rules?: number;
   /** Web origins whose pages may read. With any, the API listens on loopback, at `node.url`. */
   readonly origins?: readonly string[];
@@ -67,7 +68,8 @@ export async function startNetwork({
   if (!Number.isInteger(seats) || seats < 4 || seats > 31)
     throw new RangeError(`seats: expected 4 to 31, not ${seats}`);
   if (!isKnownVersion(rules))
-    throw new RangeError(`rules: expected 1 to ${latestRules()}, not ${rules}`);
+    throw new RangeError(`rules: expected a version up to ${latestRules()}, not ${rules}`);
+  checkNewNetworkRules(rules);
   const listed = originsSchema.safeParse(origins);
   if (!listed.success) throw new RangeError(`origins: ${listed.error.issues[0]!.message}`);
   warnIfUnreleased(rules, (text) => process.emitWarning(text));

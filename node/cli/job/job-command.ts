@@ -1,5 +1,5 @@
 /** Runs `run`, `sql`, `exec` or `python`: opens a network, and passes the work through the pipeline. */
-import { defaultRules, featuresOf } from '../../../protocol/versions.ts';
+import { checkNewNetworkRules } from '../../base/new-network-rules.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { EngineWork } from '../../client/jobs/arrangement.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
@@ -13,7 +13,6 @@ import { cacheRewritten } from '../../sandbox/executor/rewrite.ts';
 import { installHashes } from '../../validator/runtime/hashes.ts';
 import { openClient, retriesOf, shortened, toCliError } from '../connection/connect.ts';
 import { type Context, flagOf } from '../frame/command.ts';
-import { usageError } from '../frame/error.ts';
 import { checkApart } from '../frame/files.ts';
 import { fuelLimitsOf, parseTier } from '../frame/options.ts';
 import { checkReceiptFolder, checkTarget, unwritable } from '../frame/write-files.ts';
@@ -143,18 +142,14 @@ async function checkTargets(
 
 async function connectEmbedded(
   start: JobNetworks['start'],
-  { tier, adversary, data, stores = data?.stores ?? [] }: JobPlan,
+  { adversary, data, stores = data?.stores ?? [] }: JobPlan,
   values: Pick<JobValues, 'seed' | 'rules' | 'unchecked'> & ReturnType<typeof checkFaults>,
   context: Context,
 ): Promise<JobConnection> {
   const { nodes: seats, faulty, fault, seed = null, rules, unchecked } = values;
   // With --unchecked this process skips the check of the laws, so the seats must run it.
   const seatsCheckLaws = unchecked;
-  if (!featuresOf(rules ?? defaultRules).tiers && tier === 'none')
-    throw usageError(
-      '--loss none needs --rules 2 or later',
-      'Leave out --rules 1, or set --loss to an error probability such as 1e-9.',
-    );
+  if (rules !== undefined) checkNewNetworkRules(rules);
   // Imported late, because only an embedded network needs the code of a node.
   const { embeddedConnection } = await import('./embedded-network.ts');
   const network = await start(

@@ -106,7 +106,7 @@ export const jobOptions = {
   rules: {
     kind: 'integer',
     placeholder: 'N',
-    describe: `Protocol version of an embedded network. Default: ${defaultRules}.`,
+    describe: `Protocol version of an embedded network, ${defaultRules} or later. Default: ${defaultRules}.`,
     min: 1,
     max: latestRules(),
   },

@@ -1,16 +1,19 @@
 /** The command `dev`: runs a development network. */
 
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, latestRules } from '../../../protocol/versions.ts';
 import { fired } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
 import { limitHeapGrowth } from '../../base/heap.ts';
+import { checkNewNetworkRules } from '../../base/new-network-rules.ts';
 import { shellWord } from '../../base/text.ts';
 import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import type { DevLayout } from '../../validator/operator/dev-network.ts';
@@ -71,7 +74,7 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Protocol version. Default: ${defaultRules}, or that of the existing network.`,
+      describe: `Protocol version, ${defaultRules} or later for a new network. Default: ${defaultRules}, or that of the existing network.`,
       min: 1,
       max: latestRules(),
     },
@@ -131,10 +134,7 @@ export const dev = defineCommand({
           });
     const dataDir = claimed?.root ?? values.dataDir;
     if (values.upgrade && dataDir === undefined)
-      throw usageError(
-        '--upgrade needs --data-dir',
-        'Name the folder of the network, or start a new one with --rules N.',
-      );
+      throw usageError('--upgrade needs --data-dir', 'Name the folder of the network.');
     const { layDevNetwork, startDevProcesses, startDevTogether, upgradeDevNetwork } = await import(
       '../../validator/operator/dev-network.ts'
     );
@@ -142,8 +142,8 @@ export const dev = defineCommand({
     const { sharedCoreTimeouts } = await import('../../validator/runtime/parameters.ts');
     const root = dataDir ?? scratchFolder(context);
     const nonce = values.seed === undefined ? randomBytes(32) : sha256(utf8(values.seed));
-    if (values.epoch !== undefined && !featuresOf(values.rules ?? defaultRules).epochs)
-      throw usageError('--epoch needs --rules 2 or later', 'Leave out --rules 1, or --epoch.');
+    const isNew = !existsSync(join(root, 'genesis.cbor'));
+    if (isNew && values.rules !== undefined) checkNewNetworkRules(values.rules);
     const defaultSeats = claimed === null ? defaultSeatCount : projectSeatCount;
     const layout = await layDevNetwork({
       root,
@@ -154,11 +154,7 @@ export const dev = defineCommand({
       storesFile: values.stores,
       origins: values.origin,
       parameters: values.processes
-        ? sharedCoreTimeouts(
-            values.rules ?? defaultRules,
-            values.nodes ?? defaultSeats,
-            availableParallelism(),
-          )
+        ? sharedCoreTimeouts(values.nodes ?? defaultSeats, availableParallelism())
         : {},
       ...(values.rules === undefined ? {} : { rules: values.rules }),
       ...(values.epoch === undefined ? {} : { epochMs: parseEpoch(values.epoch) }),
@@ -206,12 +202,12 @@ function sayReady({ output }: Context, layout: DevLayout, api: string, hasProjec
   const network = hex(networkId(genesis));
   // If the network has epochs, the new node can request a seat later.
   const role = hasEpochs({ genesis }) ? '' : '--observer ';
-  const join =
+  const joining =
     `anwansi node init --data-dir joined && anwansi node start --data-dir joined ${role}` +
     `--genesis ${shellWord(genesisFile)} --peer ${seats[0]!.address} ` +
     '--listen /ip4/127.0.0.1/tcp/0 --api-port 0 --metrics-port 0';
   output.event(
-    { event: 'ready', network, seats: seats.length, api, trust: trustFile, join },
+    { event: 'ready', network, seats: seats.length, api, trust: trustFile, join: joining },
     [
       `ready network ${network}, ${seats.length} validators; Ctrl+C stops it`,
       `api    ${api}`,
@@ -220,7 +216,7 @@ function sayReady({ output }: Context, layout: DevLayout, api: string, hasProjec
       `trust  ${trustFile}`,
       hasProject
         ? `data   ${root} (to start again, stop the network and delete this folder)`
-        : `join   ${output.typed(join)}`,
+        : `join   ${output.typed(joining)}`,
     ].join('\n'),
   );
 }

@@ -13,8 +13,9 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { allTableBytesMax } from '../../../protocol/params.ts';
-import { defaultRules, featuresOf, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, latestRules } from '../../../protocol/versions.ts';
 import { daysText, spaceText } from '../../api-schema/table-space-text.ts';
+import { checkNewNetworkRules } from '../../base/new-network-rules.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
 import { spanText } from '../../base/text.ts';
 import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
@@ -71,7 +72,7 @@ export const genesisNew = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Protocol version (default: ${defaultRules}; with --contracts none and no --account, ${freeRules}).`,
+      describe: `Protocol version, ${defaultRules} or later (default: ${defaultRules}; with --contracts none and no --account, ${freeRules}).`,
       min: 1,
       max: latestRules(),
     },
@@ -83,7 +84,7 @@ export const genesisNew = defineCommand({
     epoch: {
       kind: 'text',
       placeholder: 'TIME',
-      describe: `Time after which validators can join and leave; \`none\` if they never do (default: ${defaultEpoch}; with --rules 1 or --contracts none, none).`,
+      describe: `Time after which validators can join and leave; \`none\` if they never do (default: ${defaultEpoch}; with --contracts none, none).`,
     },
     leastBond: {
       kind: 'text',
@@ -98,14 +99,13 @@ export const genesisNew = defineCommand({
     },
     admit: {
       kind: 'flag',
-      describe:
-        'Require a quorum of validators to approve each new validator (protocol version 4).',
+      describe: 'Require a quorum of validators to approve each new validator.',
     },
     tableBytes: {
       kind: 'integer',
       placeholder: 'BYTES',
       parse: byteCount,
-      describe: `Limit on the total size of all tables; 0 allows no rows (from rules 4 on; default: ${spaceText(defaultTableBytes)}; with --closed, ${spaceText(closedTableBytes)}).`,
+      describe: `Limit on the total size of all tables; 0 allows no rows (default: ${spaceText(defaultTableBytes)}; with --closed, ${spaceText(closedTableBytes)}).`,
       min: 0,
       max: allTableBytesMax,
     },
@@ -136,20 +136,22 @@ export const genesisNew = defineCommand({
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
     const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
       await import('../../validator/operator/genesis.ts');
-    const isFree = values.contracts === 'none' && values.account.every((one) => /=0+$/.test(one));
+    const isFree =
+      values.contracts === 'none' && values.account.every((one) => /=[0,]+$/.test(one));
     const rules = values.rules ?? (isFree ? freeRules : defaultRules);
-    const leastFee = readLeastFee(values.leastFee, rules);
-    const epochs = readEpochs({ ...values, rules });
+    if (!isFree || rules !== freeRules) checkNewNetworkRules(rules);
+    if (isFree) checkFreeNetwork(rules, values);
+    const leastFee =
+      values.leastFee === undefined ? undefined : readTokens('--least-fee', values.leastFee);
+    const epochs = readEpochs(values);
     const admits = values.admit || (values.closed && 'epochMs' in epochs);
-    if (admits) checkAdmits(values.admit ? '--admit' : '--closed', rules, 'epochMs' in epochs);
-    const hasTables = featuresOf(rules).tables;
-    const tableBytes =
-      values.tableBytes ?? (values.closed && hasTables ? closedTableBytes : undefined);
-    if (tableBytes !== undefined && !hasTables)
+    if (admits && !('epochMs' in epochs))
       throw usageError(
-        `--table-bytes is not possible with rules ${rules}`,
-        'Tables need rules 4: add --rules 4, or leave it out.',
+        '--admit needs validators that can change',
+        'Leave it out, or leave out --epoch none and --contracts none.',
       );
+    const tableBytes =
+      values.tableBytes ?? (values.closed && !isFree ? closedTableBytes : undefined);
     const out = values.out ?? resolvePath(defaultFiles.genesis);
     const trust = values.trust ?? resolvePath(defaultFiles.trust);
     if (out === trust)
@@ -179,11 +181,6 @@ export const genesisNew = defineCommand({
       timeMs: readTime(values.begin),
     });
     const isFunded = genesis.accounts.some(({ tokens }) => tokens > 0n);
-    if (featuresOf(rules).entryFees && values.contracts === 'none' && !isFunded)
-      throw usageError(
-        'nobody could submit jobs: from --rules 2 on, with --contracts none, only accounts with tokens can',
-        'List each submitter with --account KEY=1.',
-      );
     // Check both files before writing either.
     if (!values.force) for (const file of [out, trust]) await checkAbsent(file);
     const write = values.force ? writeTarget : writeNew;
@@ -211,7 +208,7 @@ export const genesisNew = defineCommand({
     if (values.contracts === 'fees')
       for (const note of await supplyNotes(genesis)) output.note(note);
     warnIfUnreleased(rules, output.warn);
-    if (hasTables) output.note(tableSpaceNote(genesis));
+    if (!isFree) output.note(tableSpaceNote(genesis));
     const safe = safeBond(genesis.accounts, seats.length);
     if ('epochMs' in epochs && !admits && isFunded && genesis.leastBond! < safe)
       output.warn(
@@ -229,18 +226,25 @@ export const genesisNew = defineCommand({
   },
 });
 
-/** @throws CliError USAGE */
-function checkAdmits(flag: string, rules: number, hasEpochs: boolean): void {
-  if (!featuresOf(rules).guardedSeats)
+type TokenValues = {
+  readonly leastFee: string | undefined;
+  readonly tableBytes: number | undefined;
+};
+
+/** Refuses what a network without any tokens cannot have. @throws CliError USAGE */
+function checkFreeNetwork(rules: number, { leastFee, tableBytes }: TokenValues): void {
+  const hint = 'List each submitter with --account KEY=1';
+  if (rules !== freeRules)
     throw usageError(
-      `${flag} is not possible with rules ${rules}`,
-      'It needs rules 4 or later. With earlier ones, --epoch none or a high --least-bond keeps strangers out.',
+      `nobody could submit jobs: with rules ${rules} and --contracts none, only accounts with tokens can`,
+      `${hint}, or leave out --rules.`,
     );
-  if (!hasEpochs)
-    throw usageError(
-      '--admit needs validators that can change',
-      'Leave it out, or leave out --epoch none and --contracts none.',
-    );
+  if (leastFee === undefined && tableBytes === undefined) return;
+  const option = leastFee === undefined ? '--table-bytes' : '--least-fee';
+  throw usageError(
+    `${option} is not possible in a free network, which has neither fees nor tables`,
+    `${hint}, or leave out ${option}.`,
+  );
 }
 
 /** A supply counts as short if it lasts less than ten years at this rate. */
@@ -262,13 +266,11 @@ async function supplyNotes(genesis: Genesis): Promise<readonly string[]> {
   return [
     least > 0n &&
       seconds < ampleSeconds &&
-      `an account with ${least} tokens can pay for about ${transfers.toLocaleString('en')} single transfers in a table, which is ${time} at a thousand a second; ${canVote(genesis) ? 'more tokens need a vote of the owners' : 'these rules create no new tokens'}, so give each firm as many as ${ampleTokens(genesis)}`,
+      `an account with ${least} tokens can pay for about ${transfers.toLocaleString('en')} single transfers in a table, which is ${time} at a thousand a second; more tokens need a vote of the owners, so give each firm as many as ${ampleTokens(genesis)}`,
     genesis.leastFee === 0n &&
       '--least-fee 0 makes only jobs free: transactions, tables and machines cost the same as with --least-fee 1',
   ].flatMap((note) => note || []);
 }
-
-const canVote = ({ version }: Genesis): boolean => featuresOf(version).limitMotions;
 
 const ampleTokens = (genesis: Genesis): bigint => 10n ** 14n * machinePrice({ genesis });
 
@@ -277,9 +279,8 @@ const transferBytes = 272;
 
 function tableSpaceNote(genesis: Genesis): string {
   const { tableBytes = defaultTableBytes } = genesis;
-  const later = canVote(genesis) ? '`anwansi node vote` raises it' : 'only rules 7 can raise it';
   const days = tableBytes / transferBytes / (100 * 86_400);
-  return `all tables together can hold ${spaceText(tableBytes)}, which a ledger fills in ${daysText(days)} at 100 transfers a second; --table-bytes sets this limit, and ${later}`;
+  return `all tables together can hold ${spaceText(tableBytes)}, which a ledger fills in ${daysText(days)} at 100 transfers a second; --table-bytes sets this limit, and \`anwansi node vote\` raises it`;
 }
 
 function admissionNotes({ seats, accounts, leastBond }: Genesis): readonly string[] {
@@ -311,22 +312,18 @@ function policyText({ loss, adversary }: { loss: string; adversary: string }): s
 type EpochValues = {
   readonly epoch: string | undefined;
   readonly leastBond: string | undefined;
-  readonly rules: number;
   readonly contracts: string;
 };
 
 /** Parses the epoch settings; empty if the seats never change. @throws CliError USAGE */
-function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
-  const canChange = featuresOf(rules).epochs && contracts !== 'none';
-  if (epoch === 'none' || (epoch === undefined && !canChange)) {
+function readEpochs({ epoch, leastBond, contracts }: EpochValues) {
+  if (epoch === 'none' || (epoch === undefined && contracts === 'none')) {
     if (leastBond === undefined) return {};
     throw usageError(
       '--least-bond needs validators that can change',
-      'Leave it out, or leave out --epoch none, --rules 1 and --contracts none.',
+      'Leave it out, or leave out --epoch none and --contracts none.',
     );
   }
-  if (!featuresOf(rules).epochs)
-    throw usageError('--epoch needs --rules 2 or later', 'Use --rules 4, or leave --epoch out.');
   if (contracts === 'none')
     throw usageError(
       '--epoch needs tokens that validators can stake',
@@ -336,20 +333,6 @@ function readEpochs({ epoch, leastBond, rules, contracts }: EpochValues) {
     epochMs: parseEpoch(epoch ?? defaultEpoch),
     ...(leastBond === undefined ? {} : { leastBond: readTokens('--least-bond', leastBond) }),
   };
-}
-
-/**
- * Parses `--least-fee`; undefined if it was not given.
- * @throws CliError if it is not a number, or if the rules have no minimum fee
- */
-function readLeastFee(text: string | undefined, rules: number): bigint | undefined {
-  if (text === undefined) return undefined;
-  if (!featuresOf(rules).entryFees)
-    throw usageError(
-      '--least-fee needs --rules 2 or later',
-      'Use --rules 4, or leave --least-fee out.',
-    );
-  return readTokens('--least-fee', text);
 }
 
 function readTokens(option: string, text: string): bigint {

@@ -22,7 +22,7 @@ const timeoutMsPerSeat = 8;
 /** The default parameters for a new network of this size. */
 export function parametersFor(version: number, seats: number): NetworkParameters {
   const defaults = defaultParameters(version);
-  // Networks of earlier rules are made only to work with the releases that had them.
+  // A free network has rules 1, and keeps their step.
   if (seats <= largeSeatCount)
     return featuresOf(version).tunedGenesis ? { ...defaults, stepMinMs: shortStepMs } : defaults;
   const timeoutMs = Math.min(timeoutMsPerSeat * seats, defaults.viewTimeoutMaxMs);
@@ -44,13 +44,7 @@ const seatsPerCoreMax = 4;
 const sharedTimeoutMs = { perSeat: 1_000, max: 8_000 };
 
 /** The longer timeouts and heartbeat that validator processes need if they all share a few cores. */
-export function sharedCoreTimeouts(
-  version: number,
-  seats: number,
-  cores: number,
-): Partial<NetworkParameters> {
-  // Some releases that had the earlier rules do not start with such a long heartbeat.
-  if (!featuresOf(version).tunedGenesis) return {};
+export function sharedCoreTimeouts(seats: number, cores: number): Partial<NetworkParameters> {
   const seatsPerCore = Math.ceil(seats / cores);
   if (seatsPerCore <= seatsPerCoreMax) return {};
   const ms = Math.min(seatsPerCore * sharedTimeoutMs.perSeat, sharedTimeoutMs.max);

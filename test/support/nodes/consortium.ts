@@ -14,6 +14,7 @@ import {
 } from '../cli/anwansi-process.ts';
 import { runWords } from '../cli/command-line.ts';
 import { until } from '../until.ts';
+import { rewriteGenesis } from './old-rules.ts';
 
 export const founders = ['a', 'b', 'c', 'd'];
 
@@ -144,6 +145,11 @@ export function newConsortium(members: readonly string[] = founders) {
       `genesis new --validator ${validators} --account ${accounts} --least-bond 10 ${flags}`,
     );
   };
+  /** The same with rules that `genesis new` no longer creates. */
+  const foundWithRules = async (rules: number, flags = '', tokens?: number) => {
+    await found(flags, tokens);
+    rewriteGenesis(place.directory, rules);
+  };
   const remove = async () => {
     await Promise.all(Object.keys(firms).map((name) => stop(name, 'SIGKILL')));
     place.remove();
@@ -161,6 +167,7 @@ export function newConsortium(members: readonly string[] = founders) {
     height,
     advances,
     found,
+    foundWithRules,
     remove,
   };
 }

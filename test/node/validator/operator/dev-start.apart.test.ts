@@ -13,11 +13,10 @@ import { sharedCoreTimeouts } from '../../../../node/validator/runtime/parameter
 import { devParameters } from '../../../../protocol/ledger/genesis.ts';
 
 test('only processes that share few cores get longer timeouts', () => {
-  expect([sharedCoreTimeouts(6, 7, 2), sharedCoreTimeouts(6, 16, 4)]).toEqual([{}, {}]);
-  expect(sharedCoreTimeouts(6, 9, 2).commitWindowMs).toBeGreaterThan(devParameters.commitWindowMs);
-  expect(sharedCoreTimeouts(6, 64, 1).viewTimeoutMs).toBeLessThan(devParameters.viewTimeoutMaxMs);
-  expect(sharedCoreTimeouts(6, 64, 1).heartbeatMs).toBeLessThan(10_000);
-  expect(sharedCoreTimeouts(5, 64, 1), 'earlier rules keep their parameters').toEqual({});
+  expect([sharedCoreTimeouts(7, 2), sharedCoreTimeouts(16, 4)]).toEqual([{}, {}]);
+  expect(sharedCoreTimeouts(9, 2).commitWindowMs).toBeGreaterThan(devParameters.commitWindowMs);
+  expect(sharedCoreTimeouts(64, 1).viewTimeoutMs).toBeLessThan(devParameters.viewTimeoutMaxMs);
+  expect(sharedCoreTimeouts(64, 1).heartbeatMs).toBeLessThan(10_000);
 });
 
 test('a slow start is not reported as a bug', async () => {
