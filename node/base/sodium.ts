@@ -10,11 +10,24 @@ import {
   scalarBytes,
   sha512Of,
 } from '../../protocol/crypto/point.ts';
-import { candidateOf, challengeOf, outputOf, proofParts } from '../../protocol/crypto/vrf.ts';
+import type { Signer } from '../../protocol/crypto/signature.ts';
+import type { CryptoSuite } from '../../protocol/crypto/suite.ts';
+import {
+  candidateOf,
+  challengeOf,
+  outputOf,
+  proofParts,
+  type vrfProver,
+} from '../../protocol/crypto/vrf.ts';
 import { tryOrNull } from '../../protocol/errors.ts';
 import { recent } from '../../protocol/lru.ts';
 import { publicKeyBytes, signatureBytes, vrfProofBytes } from '../../protocol/params.ts';
-import { type CurveLibrary, identity } from './crypto.ts';
+
+/** Ed25519 and the VRF as implemented by one library. Secret keys have 32 bytes, as in RFC 8032. */
+export type CurveLibrary = CryptoSuite & {
+  readonly signer: (secretKey: Uint8Array) => Signer;
+  readonly prover: (secretKey: Uint8Array) => ReturnType<typeof vrfProver>;
+};
 
 /** The parts of `sodium-native` that we use. They write results into their first arguments, or throw. */
 export type SodiumAddon = Readonly<
@@ -31,6 +44,8 @@ export type SodiumAddon = Readonly<
 
 /** Size of the cache of valid keys. Validating a key costs as much as two signatures. */
 const knownKeyCountMax = 16_384;
+/** The neutral element: the only point of small order that can be R in a valid signature. */
+const identity: Uint8Array = Uint8Array.of(1, ...new Uint8Array(31));
 /** A point of order 8. */
 const torsion = unhex('26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05')!;
 
@@ -140,12 +155,14 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
     },
     signer: (secretKey) => {
       const pair = new Uint8Array(2 * publicKeyBytes);
-      addon.crypto_sign_seed_keypair(new Uint8Array(publicKeyBytes), pair, secretKey);
-      return (message) => {
+      const publicKey = new Uint8Array(publicKeyBytes);
+      addon.crypto_sign_seed_keypair(publicKey, pair, secretKey);
+      const sign = (message: Uint8Array): Uint8Array => {
         const signature = new Uint8Array(signatureBytes);
         addon.crypto_sign_detached(signature, message, pair);
         return signature;
       };
+      return { publicKey, sign };
     },
     prover: (secretKey) => {
       // RFC 8032 section 5.1.5. The portable code would first build its tables of the base point.
@@ -154,7 +171,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
       const scalar = Curve.Fn.create(clamped);
       const prefix = expanded.subarray(32);
       const publicKey = timesBase(scalar);
-      return (alpha) => {
+      const prove = (alpha: Uint8Array) => {
         const point = encodeToCurve(publicKey, alpha);
         const gamma = times(scalar, point);
         const nonce = hashToScalar(prefix, point);
@@ -168,6 +185,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
         const s = scalarBytes(Curve.Fn.create(nonce + littleEndian(challenge) * scalar));
         return { proof: concatBytes(gamma, challenge, s), output: outputOf(doublings(gamma)![3]!) };
       };
+      return { publicKey, prove };
     },
   };
 }

@@ -4,7 +4,6 @@ import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker as Thread } from 'node:worker_threads';
-import { nativeSuite } from '../../node/base/crypto.ts';
 import { systemRefusal } from '../../node/base/system-error.ts';
 import { CliError, type ExitCode, exitCodes, usageError } from '../../node/cli/frame/error.ts';
 import { type Output, openOutput } from '../../node/cli/frame/output.ts';
@@ -23,6 +22,7 @@ import { findFiles } from '../../node/program/find-files.ts';
 import type { PageWorker } from '../../node/sandbox/browser/executor.ts';
 import { workerHost } from '../../node/verifier/host.ts';
 import type { FileContent, ProgramSource } from '../../node/verifier/request.ts';
+import { portableSuite } from '../../protocol/crypto/signature.ts';
 import { ProtocolError } from '../../protocol/errors.ts';
 
 /** Defined by the bundler. */
@@ -153,7 +153,7 @@ async function verify(args: readonly string[], output: Output): Promise<number> 
   };
   const host = {
     ...workerHost({ workerSource, startWorker: startThread }, modules),
-    suite: nativeSuite,
+    suite: portableSuite,
   };
   try {
     const trace = values.explain ? [] : undefined;

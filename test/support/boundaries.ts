@@ -32,7 +32,7 @@ const notForVerifying = within('protocol/', 'collections replica snapshot');
 
 const verifier = [...protocol, ...within('node/', 'verifier engines program sandbox base')];
 const readerPackages = [
-  ...['@exodus/bytes', 'fflate', 'fzstd', 'sqlite3-parser'],
+  ...['@exodus/bytes', 'crc-32', 'fflate', 'fzstd', 'xxhash-wasm', 'sqlite3-parser'],
   ...['hyparquet', 'hyparquet-compressors', 'hyparquet-writer', 'hysnappy'],
   ...['fast-xml-parser', 'fast-xml-builder', '@nodable/entities', 'anynum', 'is-unsafe'],
   ...['path-expression-matcher', 'strnum', 'xml-naming'],
@@ -149,7 +149,7 @@ export const boundaries = {
     packages: [
       ...protocolPackages,
       ...readerPackages,
-      ...['merkletreejs', 'buffer-reverse', 'crypto-js', 'treeify'],
+      ...['sodium-native', 'merkletreejs', 'buffer-reverse', 'crypto-js', 'treeify'],
     ],
     linesMax: budgets.lines.attestationProcess,
   },

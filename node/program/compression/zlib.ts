@@ -7,7 +7,7 @@
  * - `zstd-frames.ts` splits a zstd file into *frames*, which are compressed independently. Depending on
  *   its version, `node:zlib` stops after the first frame and accepts a truncated one.
  * - `zstd.ts` decodes each frame with `node:zlib`. Pages and Node 20 use `fzstd`, which checks nothing,
- *   so `xxh64.ts` computes the checksum for it.
+ *   so `xxhash-wasm` computes the checksum for it.
  *
  * A decoder throws a `ClientError` for a valid file that it cannot read. Any other error means that the
  * file is damaged.

@@ -1,7 +1,7 @@
 /** Decodes zstd, and checks the size and checksum of each frame. */
 import { Decompress } from 'fzstd';
+import xxhash from 'xxhash-wasm';
 import { ClientError } from '../error.ts';
-import { xxh64 } from './xxh64.ts';
 import { type Pieces, pieceBytes, throughZlib } from './zlib.ts';
 import { type FramePiece, littleEndian, type ZstdFrame, zstdFrames } from './zstd-frames.ts';
 
@@ -11,6 +11,8 @@ const windowLogMax = 31;
 const portableDistanceMax = 32 * 1024 * 1024;
 /** `fzstd` allocates the whole window, and moves it after each block. */
 const portableWindowMax = 128 * 1024 * 1024;
+
+let hashes: ReturnType<typeof xxhash> | undefined;
 
 export async function* unzstd(pieces: Pieces, path: string): Pieces {
   const zlib = globalThis.process?.getBuiltinModule?.('node:zlib');
@@ -48,7 +50,7 @@ async function* decodePortably(frame: ZstdFrame, path: string): Pieces {
   if (windowBytes > portableWindowMax) throw windowError(path);
   const output: Uint8Array[] = [];
   const decoder = new Decompress((piece) => output.push(piece));
-  const hash = hasChecksum ? xxh64() : null;
+  const hash = hasChecksum ? (await (hashes ??= xxhash())).create64() : null;
   let bytes = 0;
   let part: FramePiece;
   do {

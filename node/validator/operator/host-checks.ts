@@ -1,6 +1,7 @@
-/** Reports what this computer lacks for its sandboxes. A node starts anyway, so nothing else would show it. */
+/** Reports what this computer lacks for a node. A node starts anyway, so nothing else would show it. */
 import type { Finding } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
+import { hasSodium } from '../../base/crypto.ts';
 import { hasSimd } from '../../sandbox/executor/engine.ts';
 import { isWrappedBy, probeHardening } from '../../sandbox/executor/sandbox.ts';
 
@@ -29,6 +30,15 @@ const lacksSimd: Finding = {
   remedy: codeEntry('EXECUTOR_NO_SIMD')!.remedy,
 };
 
+const lacksSodium: Finding = {
+  name: 'libsodium',
+  state: 'warning',
+  cause: 'This computer cannot load the addon `sodium-native`.',
+  consequence:
+    'Signatures run in JavaScript, which gives the same results but is about 9 times slower.',
+  remedy: 'Use x64 or arm64, and on Linux either musl or glibc 2.33 or newer.',
+};
+
 /** Empty if nothing is missing. A process in a container can get other findings than one outside it. */
 export async function hostFindings(): Promise<readonly Finding[]> {
   const hardening = await probeHardening();
@@ -36,6 +46,7 @@ export async function hostFindings(): Promise<readonly Finding[]> {
     ...(isWrappedBy(hardening, 'unshare') ? [] : [keepsNetwork]),
     ...(isWrappedBy(hardening, 'prlimit') ? [] : [hasNoLimits]),
     ...(hasSimd() ? [] : [lacksSimd]),
+    ...(hasSodium() ? [] : [lacksSodium]),
   ];
 }
 

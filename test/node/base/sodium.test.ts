@@ -7,7 +7,7 @@ import { ED25519_TORSION_SUBGROUP, ed25519 } from '@noble/curves/ed25519.js';
 import { numberToBytesLE } from '@noble/curves/utils.js';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { hostLibrary } from '../../../node/base/crypto.ts';
+import { hasSodium } from '../../../node/base/crypto.ts';
 import { openSodium, requireSodium, type SodiumAddon } from '../../../node/base/sodium.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import {
@@ -24,7 +24,7 @@ import { candidateOf, challengeOf, vrfProver, vrfVerify } from '../../../protoco
 const sodium = openSodium()!;
 
 test('the addon loads on Linux, and a missing addon is tolerated', () => {
-  expect(sodium !== null || process.platform !== 'linux').toBe(true);
+  expect(hasSodium() || process.platform !== 'linux').toBe(true);
   const missing = (): SodiumAddon => {
     throw new Error("Cannot find module 'sodium-native'");
   };
@@ -77,7 +77,7 @@ describe.skipIf(sodium === null)('libsodium', () => {
     ) as { vectors: Record<'sk' | 'pk' | 'alpha' | 'pi' | 'beta', string>[] };
     expect(vectors).toHaveLength(3);
     for (const { sk, pk, alpha: input, pi, beta } of vectors) {
-      const { proof, output } = sodium.prover(unhex(sk)!)(unhex(input)!);
+      const { proof, output } = sodium.prover(unhex(sk)!).prove(unhex(input)!);
       expect([hex(proof), hex(output)]).toEqual([pi, beta]);
       expect(verdict(unhex(pk)!, proof, unhex(input)!)).toEqual(output);
     }
@@ -88,10 +88,10 @@ describe.skipIf(sodium === null)('libsodium', () => {
     const property = fc.property(secret, fc.uint8Array(), fc.nat(639), (key, input, bit) => {
       const { publicKey: own, sign } = signer(key);
       const proved = vrfProver(key).prove(input);
-      for (const library of [sodium, hostLibrary]) {
-        expect(library.signer(key)(input)).toEqual(sign(input));
-        expect(library.prover(key)(input)).toEqual(proved);
-      }
+      expect(sodium.signer(key).publicKey).toEqual(own);
+      expect(sodium.prover(key).publicKey).toEqual(own);
+      expect(sodium.signer(key).sign(input)).toEqual(sign(input));
+      expect(sodium.prover(key).prove(input)).toEqual(proved);
       expect(sodium.vrfVerify(own, input, proved.proof)).toEqual(proved.output);
       const changed = proved.proof.with(bit >> 3, proved.proof[bit >> 3]! ^ (1 << (bit & 7)));
       expect(verdict(own, changed, input)).toBeNull();

@@ -10,8 +10,7 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { numberToBytesLE } from '@noble/curves/utils.js';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { hostLibrary, nativeKeys, nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
-import { openSodium } from '../../../node/base/sodium.ts';
+import { nativeKeys, nativeSha256, nativeSuite } from '../../../node/base/crypto.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import {
@@ -45,16 +44,14 @@ const numberBytes = (number: bigint): Uint8Array => numberToBytesLE(number, 32);
 /** The field prime p. Coordinates are integers modulo p. */
 const fieldPrime = 2n ** 255n - 19n;
 
-/** `test/node/base/sodium.test.ts` checks that the addon is available. */
-const libraries = { host: hostLibrary, sodium: openSodium() ?? hostLibrary };
-
-/** The verdict of all real suites. Fails the calling test if they disagree. */
+/**
+ * The verdict of both suites. Fails the calling test if they disagree. `test/node/base/sodium.test.ts`
+ * checks that the native one uses libsodium.
+ */
 function verdict(key: Uint8Array, message: Uint8Array, signature: Uint8Array): boolean {
   const portable = portableSuite.verify(key, message, signature);
-  for (const [name, library] of Object.entries(libraries)) {
-    expect(library.verify(key, message, signature), name).toBe(portable);
-    expect(library.validKey(key), name).toBe(portableSuite.validKey(key));
-  }
+  expect(nativeSuite.verify(key, message, signature)).toBe(portable);
+  expect(nativeSuite.validKey(key)).toBe(portableSuite.validKey(key));
   return portable;
 }
 
@@ -178,7 +175,7 @@ describe('both suites, on constructed triples', () => {
     }
   });
 
-  // Host versions disagree on this case. See the comment on `hostLibrary`.
+  // libsodium by itself rejects the identity too.
   test('a small-order R is valid only if it is the canonically encoded identity', () => {
     for (const [index, point] of torsion.entries()) {
       const triple = signedWith(honestKey, point.toBytes(), message, 0n);

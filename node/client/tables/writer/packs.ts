@@ -15,6 +15,8 @@
  *
  * A transaction that fails does not fail its order, so a pack of transactions fails only for its size.
  */
+
+import type Denque from 'denque';
 import { assert } from '../../../../protocol/assert.ts';
 import { joinBytes } from '../../../../protocol/bytes.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
@@ -31,7 +33,6 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { textAt, textOfBytes } from '../../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
 import { wait } from '../../../base/async.ts';
-import type { Deque } from '../../../base/deque.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import type { OrderRequest } from '../write/order.ts';
 import type { TransitionOptions } from '../write/request.ts';
@@ -135,9 +136,9 @@ type SizedPack = { readonly pack: WriterPack; readonly fuelMin?: number | undefi
 /** What a writer has learned, and what it has under way. */
 export type WriterState = {
   readonly deps: WriterDeps;
-  readonly queue: Deque<QueuedMessage>;
+  readonly queue: Denque<QueuedMessage>;
   /** The parts of failed packs. They go before the queue. */
-  readonly resends: Deque<SizedPack>;
+  readonly resends: Denque<SizedPack>;
   readonly small: OrderSize;
   readonly large: LargeSize;
   readonly failures: FailureRate;
@@ -192,7 +193,7 @@ export function startPack(writer: WriterState): boolean {
   const isPartial = pack.length < target && bytes <= (isLarge ? bytesMax / 2 : bytesMax);
   if (!isPartial || running.partial < partialCountMax[isSeatDown ? 'seatDown' : 'usual'])
     return start({ pack }, isPartial, pack.length > proven);
-  queue.unshift(pack);
+  putBack(queue, pack);
   return false;
 }
 
@@ -206,11 +207,16 @@ function isWanted({ overload, queue }: WriterState, message: QueuedMessage): boo
   return false;
 }
 
+/** Returns a pack's messages to the front of the queue, in their order. */
+function putBack(queue: Denque<QueuedMessage>, pack: readonly QueuedMessage[]): void {
+  for (const message of pack.toReversed()) queue.unshift(message);
+}
+
 /** Removes messages from the front of the queue, until one is kept. */
-function trimQueue(queue: Deque<QueuedMessage>, keeps: (message: QueuedMessage) => boolean): void {
+function trimQueue(queue: Denque<QueuedMessage>, keeps: (message: QueuedMessage) => boolean): void {
   let next = queue.shift();
   while (next !== undefined && !keeps(next)) next = queue.shift();
-  if (next !== undefined) queue.unshift([next]);
+  if (next !== undefined) queue.unshift(next);
 }
 
 /** Asks the node only while some caller waits, so that an idle writer lets its process end. */
@@ -276,7 +282,7 @@ async function deliver(writer: WriterState, { pack: given, fuelMin }: SizedPack)
     if (needsLargeOrder) writer.resends.push({ pack, fuelMin: fuel });
     else if (isTooLarge) {
       size.exceeded(count);
-      writer.queue.unshift(pack);
+      putBack(writer.queue, pack);
     } else if (isLarge) {
       failures.ended(count, !lacksFuel);
       const countMax = Math.min(count, failures.countMax());
@@ -309,13 +315,13 @@ function takePack(
     if (next === undefined) break;
     if (!isWanted(writer, next)) continue;
     if (!overload.hasTime(next, bytes + next.line.length, pack.length === 0)) {
-      queue.unshift([next]);
+      queue.unshift(next);
       break;
     }
     bytes += next.line.length;
     if (next.hint !== 0) hintBytes = pack.length + 1;
     if (bytes + hintBytes > bytesMax && pack.length > 0) {
-      queue.unshift([next]);
+      queue.unshift(next);
       return { pack, bytes: Infinity };
     }
     pack.push(next);

@@ -1,7 +1,8 @@
 /** Queues the messages of concurrent callers for one table. `packs.ts` sends the queue in orders. */
+
+import Denque from 'denque';
 import { assert } from '../../../../protocol/assert.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
-import { Deque } from '../../../base/deque.ts';
 import { checkedLine, type TableMessage } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkCall } from '../options.ts';
@@ -57,8 +58,8 @@ export function openWriter(deps: WriterDeps): TableWriter {
   const { now = () => performance.now() } = deps;
   const writer: WriterState = {
     deps,
-    queue: new Deque(),
-    resends: new Deque(),
+    queue: new Denque(),
+    resends: new Denque(),
     small: orderSize(),
     large: largeSize(deps.pages),
     failures: failureRate(),
@@ -128,7 +129,7 @@ export function openWriter(deps: WriterDeps): TableWriter {
 /** Puts a message into the queue, and returns its outcome. */
 function queueMessage(
   { explain }: WriterDeps,
-  queue: Deque<QueuedMessage>,
+  queue: Denque<QueuedMessage>,
   { line, hint }: Pick<QueuedMessage, 'line' | 'hint'>,
   deadline: WriteDeadline,
   queuedMs: number,

@@ -1,11 +1,12 @@
 /** Reads the pages of one column chunk from the file, checks their CRCs, and decompresses them. */
+
+import crc32 from 'crc-32';
 import type { ColumnMetaData, CompressionCodec } from 'hyparquet';
 import { parquetHeader } from 'hyparquet/src/column.js';
 import { readVarInt } from 'hyparquet/src/thrift.js';
 import { compressors } from 'hyparquet-compressors';
 import { concatBytes } from '../../../../protocol/bytes.ts';
 import { unpacked } from '../../../program/decompress.ts';
-import { crc32 } from '../crc32.ts';
 import type { SeekableFile } from '../source.ts';
 import { damaged, decoding } from './limits.ts';
 
@@ -77,7 +78,7 @@ export class Pages {
     const stored = this.#buffer.subarray(0, header.compressed_page_size);
     this.#buffer = this.#buffer.subarray(stored.length);
     if (stored.length > this.#readAheadBytes) this.#buffer = this.#buffer.slice();
-    if (header.crc !== undefined && header.crc !== (crc32(stored) | 0))
+    if (header.crc !== undefined && header.crc !== crc32.buf(stored))
       throw damaged(this.#path, 'a page does not match its checksum');
     const v2 = header.data_page_header_v2;
     const levels = v2

@@ -1,8 +1,8 @@
 /** Reads single entries of a zip archive, and checks their sizes and CRCs. */
+import crc32 from 'crc-32';
 import { Inflate } from 'fflate';
 import { SqlError } from '../../../base/sql-error.ts';
 import { ClientError } from '../../../program/error.ts';
-import { crc32 } from '../crc32.ts';
 import type { SeekableFile } from '../source.ts';
 
 export type ZipEntry = {
@@ -137,7 +137,7 @@ async function readEntry(file: SeekableFile, path: string, entry: Stored): Promi
   } catch (cause) {
     throw damaged(path, cause);
   }
-  if (end !== output.length || crc32(output) !== entry.crc)
+  if (end !== output.length || crc32.buf(output) >>> 0 !== entry.crc)
     throw damaged(path, 'an entry does not match its checksum');
   return output;
 }
