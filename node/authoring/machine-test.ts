@@ -3,36 +3,41 @@ import { readFile } from 'node:fs/promises';
 import { fees } from '../../contracts-sim/fees.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import { hash } from '../../protocol/crypto/hash.ts';
+import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain, ledgerRules } from '../../protocol/ledger/chain.ts';
-import { closeLegacyTurn, openLegacyTurn, wake } from '../../protocol/ledger/legacy/machines.ts';
-import { drawRandom } from '../../protocol/ledger/machines/answers.ts';
+import { drawRandom, sendAnswers } from '../../protocol/ledger/machines/answers.ts';
 import { failComputation } from '../../protocol/ledger/machines/compute.ts';
-import { turnInput } from '../../protocol/ledger/machines/outcome.ts';
-import { machineLedger } from '../../protocol/ledger/machines/store.ts';
+import {
+  changeMachine,
+  type MachineLedger,
+  machineLedger,
+} from '../../protocol/ledger/machines/store.ts';
+import { applyLane, laneInput, planTurn } from '../../protocol/ledger/machines/turns.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { dequeue } from '../../protocol/ledger/tasks/queue.ts';
+import type { SharedTask } from '../../protocol/ledger/tasks/store.ts';
+import { taskJob } from '../../protocol/ledger/tasks/task.ts';
+import { behind, blockWeightMax } from '../../protocol/ledger/weight.ts';
 import { Unexpected } from '../../protocol/machine/json.ts';
+import { runSharedLane } from '../../protocol/machine/shared-lane.ts';
 import { emptyUpdate, jsonValue } from '../../protocol/machine/value.ts';
 import { blobCid, formatCid } from '../../protocol/merkle/blob.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { nativeSuite } from '../base/crypto.ts';
 import { savedText } from '../base/saved-text.ts';
-import {
-  dataOf,
-  driveTurn,
-  endpointOf,
-  MachineError,
-  noticeOf,
-  replyTo,
-} from '../program/machine.ts';
+import { dataOf, endpointOf, MachineError, noticeOf, replyTo } from '../program/machine.ts';
 import { sentJson, typedValue } from '../program/machine-json.ts';
 import type { SandboxedProgram } from '../program/program.ts';
 import { localAccount } from './local-account.ts';
+import { beginLocalBlock } from './local-block.ts';
 import type { Case } from './project.ts';
 import { differenceText, type TestedCase } from './test-case.ts';
 
 /** The machine's starting balance, and the budget of each message, in tokens. */
 const tokens = 2_000n;
+/** Fixed, so that `random` gives the same answers in every run. */
+const beacon = hash('dev', 'machine test');
 
 /**
  * Sends each input line, `[@NAME] [$TOKENS] METHOD [JSON]` or `+SECONDS`, and compares the answers
@@ -99,11 +104,34 @@ function linesOf(bytes: Uint8Array): readonly string[] | null {
   return lines?.map((line) => line.trim()).filter((line) => line !== '') ?? null;
 }
 
+/** Runs a machine's waiting messages as a lane of their own, at the price of one seat. */
+async function runTurnOf(
+  machine: Uint8Array,
+  ledger: MachineLedger,
+  { executor, programPath, signal }: SandboxedProgram,
+): Promise<void> {
+  const { cursor, price, timeMs } = ledger;
+  beginLocalBlock(ledger, beacon, { height: 0, timeMs, beacon });
+  const planned = planTurn(ledger, machine, blockWeightMax);
+  if (planned === null) return;
+  const job = taskJob(ledger, { program: planned.turn.program, ...planned.terms });
+  const turns = [{ ...planned.turn, tokens: cursor.tokens(machine) }];
+  const task: SharedTask = { kind: 'shared', job, turns, timeMs, rate: price };
+  changeMachine(ledger, machine, { turn: jobId(job) });
+  const steps = runSharedLane(laneInput(ledger, task, price));
+  let next = steps.next();
+  while (!next.done) {
+    const { input, fuel } = next.value;
+    const outcome = await executor.render(programPath, new Uint8Array(0), input, fuel, signal);
+    if (outcome.kind === 'local') throw new MachineError('TURN_FAILED', outcome.reason);
+    next = steps.next(outcome);
+  }
+  applyLane(ledger, { task, result: next.value, weight: 0 }, 'JOB_SETTLED');
+}
+
 /** A world at time 0 with one account, which holds `machine`, `machine.admin` and the endpoint `me`. */
 async function openWorld(sandboxed: SandboxedProgram) {
-  const nonce = hash('dev', 'machine test');
-  // The last rules version whose turns run without blocks. Later versions look the same to a step.
-  const genesis = devGenesis({ seats: 4, nonce, timeMs: 0, version: 3 });
+  const genesis = devGenesis({ seats: 4, nonce: beacon, timeMs: 0, version: defaultRules });
   const rules = ledgerRules(genesis, nativeSuite, fees);
   let ledger = machineLedger(
     new StateCursor(genesisChain(rules).map),
@@ -120,16 +148,12 @@ async function openWorld(sandboxed: SandboxedProgram) {
   /** Runs until everything is idle. The budgets guarantee that this ends. */
   const run = async (): Promise<void> => {
     for (;;) {
-      drawRandom(ledger, nonce, () => true);
+      drawRandom(ledger, beacon, () => true);
       const name = dequeue(ledger);
       if (name === null) return;
       const task = ledger.task(name).get();
       if (task?.kind === 'compute') failComputation(ledger, task, 'tests run no jobs');
-      const turn = task === null ? openLegacyTurn(ledger, name, ledger.price) : null;
-      if (turn === null) continue;
-      const outcomes = await driveTurn(sandboxed, turnInput(ledger, turn, ledger.price));
-      if ('kind' in outcomes) throw new MachineError('TURN_FAILED', outcomes.reason);
-      closeLegacyTurn(ledger, turn, outcomes);
+      else await runTurnOf(name, ledger, sandboxed);
     }
   };
   const settle = async (): Promise<readonly string[]> => {
@@ -155,8 +179,11 @@ async function openWorld(sandboxed: SandboxedProgram) {
     return lines;
   };
   const pass = (ms: number): void => {
+    const parent = { height: 0, timeMs: ledger.timeMs, beacon };
     ledger = { ...ledger, timeMs: ledger.timeMs + ms };
-    wake(ledger, ledger.timeMs - ms);
+    // A block has room for only so many answers of the clock.
+    do sendAnswers(ledger, beginLocalBlock(ledger, beacon, parent));
+    while (behind(ledger.cursor, 'wakes').get() !== null);
   };
   await send('create', 'create', { program: formatCid(blobCid(sandboxed.program.bytes)) }, tokens);
   await settle();

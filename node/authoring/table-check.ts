@@ -146,7 +146,7 @@ function shuffledTwice(seed: string) {
   };
 }
 
-/** If several steps fail, the page layout decides which is reported, so only note that one failed. */
+/** If several steps fail, the grouping decides which is reported, so only note that one failed. */
 async function resultLines(tested: TestedBatch): Promise<readonly string[]> {
   if (tested.failure !== null) return ['a failure'];
   return [...outcomeLines(tested), ...(await tested.rows())];
@@ -186,14 +186,8 @@ export async function checkTable(
     'with a call for each message': { wrap: (work) => regrouped(work, alone, onFuel) },
     'with shuffled keys, after other messages': { wrap: (work) => regrouped(work, mixed, onFuel) },
   };
-  const pageSizes: typeof groupings = {
-    'in pages of 2 rows': { limits: { rows: 2, bytes: 65_536 } },
-    'in pages of 64 rows': { limits: { rows: 64, bytes: 32_768 } },
-  };
-  const hasTransactions = batches.some(isTransaction);
   const hasSteps = batches.some((batch) => !batch.isEdit && !isTransaction(batch));
-  // Transactions run on a table of format 2, which has no pages.
-  const variations = hasTransactions ? (hasSteps ? groupings : {}) : { ...groupings, ...pageSizes };
+  const variations = hasSteps || !batches.some(isTransaction) ? groupings : {};
   const baseline = await runBatches(sandbox, batches);
   const ways: TableCheck['ways'][number][] = [];
   for (const [way, variation] of Object.entries(variations)) {

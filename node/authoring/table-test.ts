@@ -4,12 +4,9 @@ import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { hex } from '../../protocol/bytes.ts';
 import { textEnd } from '../../protocol/json.ts';
-import { formatOf } from '../../protocol/table/encoding/format.ts';
-import { type PageLimits, pageLimits } from '../../protocol/table/encoding/page.ts';
 import { messageFuelMax, patchOf, roundCountMax } from '../../protocol/table/encoding/rounds.ts';
 import type { TableFailure } from '../../protocol/table/failure.ts';
 import type { TableWork } from '../../protocol/table/host.ts';
-import { emptyTableList, readPageList, readPages } from '../../protocol/table/legacy/page.ts';
 import {
   bytesOfLines,
   canonicalText,
@@ -21,8 +18,7 @@ import {
 } from '../../protocol/table/row.ts';
 import { runTransition } from '../../protocol/table/table.ts';
 import type { MessageOutcome } from '../../protocol/table/transact/outcomes.ts';
-import { openTrie } from '../../protocol/table/trie/patch.ts';
-import { grains, spanQuery, TrieView } from '../../protocol/table/trie/view.ts';
+import { TrieView } from '../../protocol/table/trie/view.ts';
 import type { MessageNote } from '../base/interfaces.ts';
 import { handledRequestOf } from '../client/requests/reply.ts';
 import { markerPrefix, signRequest } from '../client/requests/request.ts';
@@ -34,7 +30,7 @@ import {
   TableHostError,
   type TableSandbox,
 } from '../program/local-table.ts';
-import { LocalTries } from '../program/local-tries.ts';
+import { LocalTries, trieLines } from '../program/local-tries.ts';
 import type { SandboxedProgram } from '../program/program.ts';
 import { runLoneTransaction } from './lone-transaction.ts';
 import type { Case } from './project.ts';
@@ -76,18 +72,11 @@ export type TestedBatch = {
 
 /** Other ways to run the same transitions. */
 export type TestVariation = {
-  readonly limits?: PageLimits;
   readonly wrap?: <T>(work: TableWork<T>) => TableWork<T>;
 };
 
-function* storedLines(root: Uint8Array): TableWork<readonly string[]> {
-  if (formatOf({ root }) === 1) return (yield* readPages(yield* readPageList(root))).flat();
-  const query = spanQuery(grains.rows);
-  return (yield* openTrie(root, [query])).pieces(query).map(({ line }) => line!);
-}
-
 function* allRows(root: Uint8Array, hidesMarkers: boolean): TableWork<readonly string[]> {
-  return (yield* storedLines(root))
+  return (yield* trieLines(root))
     .map((line) => ({ key: textAt(line), end: textEnd(line, 1), line }))
     .filter(({ key }) => !(hidesMarkers && key.startsWith(markerPrefix)))
     .sort((a, b) => compareKeys(a.key, b.key))
@@ -102,13 +91,13 @@ async function runBulkBatch(
   host: TestHost,
   root: Uint8Array,
   { messages, isEdit, each, writer, timeMs }: TestBatch,
-  { limits = pageLimits, wrap = (work) => work }: TestVariation,
+  { wrap = (work) => work }: TestVariation,
 ): Promise<BatchEnd> {
   const { blobs, tries } = host;
   const bytes = bytesOfLines(messages.map(({ text }) => text));
   const batch = bytes.length === 0 ? null : { cid: blobs.put(bytes), bytes: bytes.length };
   const terms = { isEdit, each, writer, timeMs, fuel: messageFuelMax, rounds: roundCountMax };
-  const work = runTransition({ ...terms, table: zeroAddress, root, batch }, limits);
+  const work = runTransition({ ...terms, table: zeroAddress, root, batch });
   let trap: string | undefined;
   const result = await driveTable(wrap(work), {
     ...host,
@@ -162,7 +151,7 @@ async function runTransaction(
 }
 
 /**
- * Applies batches to an empty table, which has format 2 if there are transactions.
+ * Applies batches to an empty table.
  * @throws TableHostError
  */
 export async function runBatches(
@@ -173,7 +162,7 @@ export async function runBatches(
   const host = { blobs: new TableBlobs(), tries: new LocalTries(), sandbox };
   const emptyTrie = new TrieView(batches[0]?.separator ?? null, null);
   host.tries.add(emptyTrie);
-  let root = batches.some(isTransaction) ? emptyTrie.root : emptyTableList.cid;
+  let root = emptyTrie.root;
   const hasRequests = batches.some(({ request }) => request !== undefined);
   const tested: TestedBatch[] = [];
   for (const batch of batches) {

@@ -5,7 +5,13 @@ import { applyChanges } from '../../protocol/table/trie/changes.ts';
 import type { TrieNode } from '../../protocol/table/trie/node.ts';
 import { openTrie, patchCodec, readChanges, segmentsOf } from '../../protocol/table/trie/patch.ts';
 import { allPaths } from '../../protocol/table/trie/path.ts';
-import { grains, pathQuery, type TrieQuery, TrieView } from '../../protocol/table/trie/view.ts';
+import {
+  grains,
+  pathQuery,
+  spanQuery,
+  type TrieQuery,
+  TrieView,
+} from '../../protocol/table/trie/view.ts';
 import { queryCountMax, viewOfWitness } from '../../protocol/table/trie/witness.ts';
 
 /** Returns a witness of one root that answers at least a part of the queries. It is not trusted. */
@@ -27,6 +33,12 @@ export async function fillView(
     if (answer === null || (!view.graft(answer) && view.gaps(asked).length > 0)) return false;
   }
   return true;
+}
+
+/** All rows of a version, in the order of their paths. */
+export function* trieLines(root: Uint8Array): TableWork<readonly string[]> {
+  const query = spanQuery(grains.rows);
+  return (yield* openTrie(root, [query])).pieces(query).map(({ line }) => line!);
 }
 
 /** Versions by their roots. */

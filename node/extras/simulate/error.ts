@@ -3,10 +3,7 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 
 /** The error for a scenario that is invalid, does not end, or is not deterministic. */
 export class SimulationError extends ProtocolError {
-  constructor(
-    code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'UNREPEATABLE'}` | 'SIMULATION_TABLE_FORMAT',
-    message: string,
-  ) {
+  constructor(code: `SIMULATION_${'ENDLESS' | 'INVALID' | 'UNREPEATABLE'}`, message: string) {
     super({ code }, message);
   }
 }

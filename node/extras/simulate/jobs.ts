@@ -9,6 +9,8 @@ import { textBytesMax } from '../../../protocol/machine/value.ts';
 import { blobCid, listBlob, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import { type Cid, formatCid, listCid } from '../../../protocol/merkle/cid.ts';
 import type { TableReply, TableWork } from '../../../protocol/table/host.ts';
+import { TrieView } from '../../../protocol/table/trie/view.ts';
+import { LocalTries } from '../../program/local-tries.ts';
 import {
   fold,
   type Item,
@@ -23,9 +25,22 @@ import { answerAll, type SimulatedJobProgram, type SimulatedProgram } from './pr
 export type SimulatedLaneResult = Uint8Array | 'failed' | null;
 
 export class SimulatedJobs {
-  /** Items, batches, pages and lane values, by their content ids in hexadecimal. */
+  /** Items, batches, patches and lane values, by their content ids in hexadecimal. */
   readonly blobs = new Map<string, Uint8Array>();
+  /** The patches that have made the versions of all tables, in order. */
+  readonly patches: Uint8Array[] = [];
+  readonly #tries = new LocalTries();
   readonly #programs = new Map<string, OpenedProgram>();
+
+  constructor() {
+    this.#tries.add(new TrieView(null, null));
+  }
+
+  /** Stores the version that a transition has made. */
+  applyPatch(cid: Uint8Array): void {
+    this.drive(this.#tries.applyPatch(cid));
+    this.patches.push(cid);
+  }
 
   put(bytes: Uint8Array, cid: Uint8Array = blobCid(bytes)): Uint8Array {
     this.blobs.set(hex(cid), bytes);
@@ -90,12 +105,18 @@ export class SimulatedJobs {
         case 'call':
           demand(program, 'the snapshot has a table that the scenario does not declare');
           return program.call(request);
-        case 'trie':
-        case 'update':
+        case 'trie': {
+          const view = request.view ?? this.#tries.get(request.root);
+          demand(view, 'the snapshot is damaged');
+          return view;
+        }
         case 'made':
+          this.#tries.derive(request.base, request.top);
+          return undefined;
         case 'transact':
         case 'parts':
-          throw new AssertionError('no simulation creates or loads a table of format 2');
+          throw new AssertionError('no simulation runs a transaction');
+        case 'update':
         case 'pause':
           return undefined;
         default:

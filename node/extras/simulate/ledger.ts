@@ -21,7 +21,9 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { type Cid, formatCid } from '../../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { localAccount } from '../../authoring/local-account.ts';
+import { beginLocalBlock } from '../../authoring/local-block.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import {
   blameOf,
@@ -60,16 +62,16 @@ type LedgerDeps = {
 };
 
 const addressOf = (host: string): Uint8Array => hash('dev', 'simulated host', host);
-/**
- * The version is part of the network's id, and thus of every address, so changing it would change the run of
- * every saved seed and invalidate saved snapshots. Machines behave the same under later rules.
- */
-const simulatedVersion = 5;
-let knownRules: LedgerRules | undefined;
+const knownRules = new Map<number, LedgerRules>();
 
-function simulatedRules(): LedgerRules {
-  const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version: simulatedVersion });
-  return ledgerRules({ ...genesis, epochMs: 0 }, nativeSuite, fees);
+function simulatedRules(version: number): LedgerRules {
+  let rules = knownRules.get(version);
+  if (rules === undefined) {
+    const genesis = devGenesis({ seats, nonce: zeroDigest, timeMs: 0, version });
+    rules = ledgerRules({ ...genesis, epochMs: 0 }, nativeSuite, fees);
+    knownRules.set(version, rules);
+  }
+  return rules;
 }
 
 const jobEnds = {
@@ -88,7 +90,7 @@ export class SimulatedLedger {
   readonly calls: MachineCall[] = [];
   readonly jobs = new SimulatedJobs();
   readonly tables: SimulatedTables;
-  readonly #rules = (knownRules ??= simulatedRules());
+  readonly #rules: LedgerRules;
   readonly #deps: LedgerDeps;
   readonly #programs = new Map<string, SimulatedProgram>();
   /** The names of accounts and machines, by address. */
@@ -101,10 +103,15 @@ export class SimulatedLedger {
 
   constructor(deps: LedgerDeps, snapshot?: string) {
     this.#deps = deps;
-    this.#last =
-      snapshot === undefined
-        ? { map: genesisChain(this.#rules).map, height: 0, timeMs: 0, due: {} }
-        : parseSnapshot(snapshot, this.#rules.version, this.jobs.blobs);
+    const saved = snapshot === undefined ? null : parseSnapshot(snapshot, this.jobs);
+    // The version is part of every address, so a snapshot continues under its own rules.
+    this.#rules = simulatedRules(saved?.rules ?? defaultRules);
+    this.#last = saved?.last ?? {
+      map: genesisChain(this.#rules).map,
+      height: 0,
+      timeMs: 0,
+      due: {},
+    };
     this.tables = new SimulatedTables({
       ledger: () => this.#ledger,
       jobs: this.jobs,
@@ -124,7 +131,7 @@ export class SimulatedLedger {
   }
 
   snapshot(): string {
-    return formatSnapshot(this.#last, this.#rules.version, this.jobs.blobs);
+    return formatSnapshot(this.#last, this.#rules.version, this.jobs);
   }
 
   /**
@@ -194,26 +201,10 @@ export class SimulatedLedger {
     const { height: below, timeMs: before, due } = this.#last;
     const height = below + 1;
     const timeMs = schedule.nowMs;
-    const own = { height, view: height, timeMs, proposer: height % seats };
-    const parent = {
-      hash: zeroDigest,
-      beacon: hash('dev', seed, below),
-      height: below,
-      view: below,
-      timeMs: before,
-      runningMs: before,
-    };
-    const block = {
-      ...own,
-      runningMs: timeMs,
-      parent,
-      version: this.#rules.version,
-      beacon: hash('dev', seed, height),
-    };
-    const { cursor, counts } = (this.#ledger = this.#open(own));
+    const { cursor, counts } = (this.#ledger = this.#open({ height, timeMs }));
     const serial = counts().next;
-    cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
-    cursor.setOrdered([]);
+    const parent = { height: below, timeMs: before, beacon: hash('dev', seed, below) };
+    const block = beginLocalBlock(this.#ledger, hash('dev', seed, height), parent);
     beginTasks(cursor, block, this.#rules);
     for (const call of this.calls.splice(0))
       await (this.tables.has(call.to)
@@ -222,7 +213,7 @@ export class SimulatedLedger {
     for (const id of cursor.open()) if (endsAll || due[hex(id)]! <= timeMs) this.#endJob(id);
     endTasks(cursor, block, this.#rules, []);
     this.tables.endBlock();
-    cursor.setRecent({ ...own, hash: zeroDigest });
+    cursor.setRecent({ height, view: height, timeMs, proposer: block.proposer, hash: zeroDigest });
     for (let at = serial; at < counts().next; at++)
       for (const account of this.#accounts) this.#receive(account, at);
     const endOf = (id: Uint8Array): number =>

@@ -1,7 +1,6 @@
 /** The state of simulated machines between two blocks, and its serialization as a string. */
 import { z } from 'zod';
-import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
-import { tableHeadCodec, tableKeys } from '../../../protocol/ledger/tables/store.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
 import {
   emptyMap,
@@ -10,8 +9,9 @@ import {
   mapUpdate,
   type StateMap,
 } from '../../../protocol/merkle/map.ts';
-import { digestBytes } from '../../../protocol/params.ts';
+import { featuresOf, isKnownVersion } from '../../../protocol/versions.ts';
 import { demand, SimulationError } from './error.ts';
+import type { SimulatedJobs } from './jobs.ts';
 
 export type BlockState = {
   readonly map: StateMap;
@@ -30,12 +30,13 @@ const snapshotSchema = z.strictObject({
   root: z.hex(),
   entries: z.array(z.strictObject({ key: bytes, value: bytes })),
   blobs: z.record(z.hex(), bytes).default({}),
+  patches: z.array(bytes).default([]),
 });
 
 export function formatSnapshot(
   { map, ...block }: BlockState,
   rules: number,
-  blobs: ReadonlyMap<string, Uint8Array>,
+  { blobs, patches }: SimulatedJobs,
 ): string {
   const entries = [...mapEntries(map)].map(({ key, value }) => ({
     key: hex(key),
@@ -47,34 +48,33 @@ export function formatSnapshot(
     ...block,
     root: hex(mapRoot(map)),
     entries,
+    ...(patches.length > 0 && { patches: patches.map(hex) }),
     ...(stored.length > 0 && { blobs: Object.fromEntries(stored) }),
   });
 }
 
-function isTableOfFormat2({ key, value }: Record<'key' | 'value', Uint8Array>): boolean {
-  const isHead = sameBytes(key, tableKeys.head(key.subarray(-digestBytes)));
-  return isHead && tableHeadCodec.decode(value).format === 2;
-}
-
-/** Adds the snapshot's blobs to `store`. */
+/** Adds the snapshot's blobs and the versions of its tables to `jobs`. */
 export function parseSnapshot(
   text: string,
-  version: number,
-  store: Map<string, Uint8Array>,
-): BlockState {
+  jobs: SimulatedJobs,
+): { readonly rules: number; readonly last: BlockState } {
   try {
-    const { rules, root, entries, blobs, ...block } = snapshotSchema.parse(JSON.parse(text));
+    const { rules, root, entries, blobs, patches, ...block } = snapshotSchema.parse(
+      JSON.parse(text),
+    );
     const map = mapUpdate(emptyMap, entries);
-    if (entries.some(isTableOfFormat2))
-      throw new SimulationError('SIMULATION_TABLE_FORMAT', 'the snapshot has a table of format 2');
-    demand(rules === version, `the snapshot uses protocol version ${rules}, not ${version}`);
+    demand(
+      isKnownVersion(rules) && featuresOf(rules).tables,
+      `the snapshot uses protocol version ${rules}, which this release cannot simulate`,
+    );
     demand(hex(mapRoot(map)) === root, 'the snapshot is damaged');
     for (const [cid, blob] of Object.entries(blobs)) {
       const isIntact = hex(blobCid(blob)) === cid || verifyListBlob(unhex(cid)!, blob) !== null;
       demand(isIntact, 'the snapshot is damaged');
-      store.set(cid, blob);
+      jobs.blobs.set(cid, blob);
     }
-    return { ...block, map };
+    for (const patch of patches) jobs.applyPatch(patch);
+    return { rules, last: { ...block, map } };
   } catch (error) {
     if (error instanceof SimulationError) throw error;
     throw new SimulationError('SIMULATION_INVALID', 'expected the text of a snapshot');

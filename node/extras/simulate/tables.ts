@@ -9,11 +9,12 @@ import {
 import { changeTable } from '../../../protocol/ledger/tables/tables.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { tableAddress } from '../../../protocol/table/encoding/change.ts';
-import { roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
+import { patchOf, roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { readPageList, readPages } from '../../../protocol/table/legacy/page.ts';
 import { textAt } from '../../../protocol/table/row.ts';
 import { defaultLossExponent } from '../../base/defaults.ts';
 import { refusalsIn } from '../../client/tables/read/read.ts';
+import { trieLines } from '../../program/local-tries.ts';
 import {
   checkedValue,
   oneBatch,
@@ -71,7 +72,14 @@ export class SimulatedTables {
       return false;
     }
     const terms = { writers: null, lossExponent: defaultLossExponent, adversary: 'max' } as const;
-    const refusal = changeTable(ledger(), owner, { kind: 'create', name, program, ...terms });
+    const format = ledger().rules.features.trieTables && { separator: null };
+    const refusal = changeTable(ledger(), owner, {
+      kind: 'create',
+      name,
+      program,
+      ...terms,
+      ...format,
+    });
     demand(refusal === null, `${name} cannot be created: ${refusal}`);
     return true;
   }
@@ -110,9 +118,12 @@ export class SimulatedTables {
     for (const [name, declared] of this.#tables) {
       const table = declared.address;
       const stage = store.run(table).get()?.stage;
-      if (stage?.kind === 'storing')
+      if (stage?.kind === 'storing') {
+        const patch = patchOf(stage);
+        if (patch !== null) this.#deps.jobs.applyPatch(patch);
         for (const { publicKey } of seats)
           changeTable(ledger, publicKey, { kind: 'stored', table, root: stage.root, seatSet });
+      }
       while (declared.reported < this.head(name).transitions) {
         const record = store.transition(table, declared.reported++).get()!;
         const answer = this.#answerOf(record);
@@ -142,10 +153,14 @@ export class SimulatedTables {
 
   #lines(name: string): ReadonlyMap<string, string> {
     const { jobs } = this.#deps;
-    const { root } = this.head(name);
+    const { root, format } = this.head(name);
     const declared = this.#tables.get(name)!;
     if (declared.cache?.root !== hex(root)) {
-      const lines = jobs.drive(readPages(jobs.drive(readPageList(root)))).flat();
+      // Only a snapshot of earlier rules has tables of format 1.
+      const lines =
+        format === 2
+          ? jobs.drive(trieLines(root))
+          : jobs.drive(readPages(jobs.drive(readPageList(root)))).flat();
       declared.cache = {
         root: hex(root),
         lines: new Map(lines.map((line) => [textAt(line), line])),

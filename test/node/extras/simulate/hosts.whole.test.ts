@@ -10,12 +10,8 @@ import {
   type SimulatedWorld,
   simulate,
 } from '../../../../node/extras/simulate/index.ts';
-import { formatSnapshot } from '../../../../node/extras/simulate/snapshot.ts';
 import { gossip, handshake } from '../../../../programs/machines/people/simulation.ts';
 import { latest, sum } from '../../../../protocol/collections/algebras.ts';
-import { emptySize } from '../../../../protocol/ledger/legacy/tables.ts';
-import { tableHeadCodec, tableKeys } from '../../../../protocol/ledger/tables/store.ts';
-import { emptyMap, mapUpdate } from '../../../../protocol/merkle/map.ts';
 
 /**
  * Three hosts increment a counter in a collection, either with `add` or by reading and writing it back.
@@ -126,34 +122,6 @@ describe('mistakes', () => {
       violation: { name: 'a throws' },
       steps: [{ subject: 'a reads' }],
     });
-  });
-
-  test.each([
-    [{ pages: 1 }, 'SIMULATION_INVALID'],
-    [
-      { format: 2, pages: 0, separator: null, patch: null, createdMs: 0 },
-      'SIMULATION_TABLE_FORMAT',
-    ],
-  ] as const)('a snapshot of rules 6 with a table of %j is refused with %s', async (size, code) => {
-    const owner = new Uint8Array(32);
-    const value = tableHeadCodec.encode({
-      ...emptySize,
-      ...size,
-      owner,
-      name: 'bank',
-      lossExponent: 9,
-      adversary: 'max',
-      program: null,
-      writers: null,
-      createdHeight: 1,
-      version: 0,
-      deposit: 0n,
-      transitions: 0,
-      isDeleted: false,
-    });
-    const map = mapUpdate(emptyMap, [{ key: tableKeys.head(owner), value }]);
-    const from = formatSnapshot({ map, height: 1, timeMs: 0, due: {} }, 6, new Map());
-    await expect(simulate({ setup() {}, from })).rejects.toMatchObject({ code });
   });
 
   test.each<[string, Scenario]>([

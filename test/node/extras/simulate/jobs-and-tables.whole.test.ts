@@ -13,6 +13,9 @@ import {
   type SimulatedWorld,
   simulate,
 } from '../../../../node/extras/simulate/index.ts';
+import { hex } from '../../../../protocol/bytes.ts';
+import { emptyMap, mapRoot } from '../../../../protocol/merkle/map.ts';
+import { latestRules } from '../../../../protocol/versions.ts';
 
 const example = (path: string): URL => new URL(`../../../../programs/${path}`, import.meta.url);
 const sensors = await loadMachine(example('machines/sensors'));
@@ -130,7 +133,7 @@ describe('tables', () => {
     expect((await explore(paying(1), { seeds: 20 }))?.report).toContain('no overpayment');
   });
 
-  test('a transition continues from a snapshot, unless its pages are damaged', async () => {
+  test('a transition continues from a snapshot, unless its rows are damaged', async () => {
     let table!: SimulatedTable;
     let from = '';
     const setup = (world: SimulatedWorld): void => {
@@ -147,6 +150,28 @@ describe('tables', () => {
     expect([table.version, table.get('b')]).toEqual([2, { cents: 5 }]);
     const damaged = from.replace(/"}}$/, '00"}}');
     await expect(simulate({ setup, from: damaged }, { seed: 1 })).rejects.toThrow('damaged');
+    const lacking = JSON.stringify({ ...JSON.parse(from), patches: [] });
+    await expect(simulate({ setup, from: lacking }, { seed: 1 })).rejects.toThrow('damaged');
+  });
+
+  test('a snapshot continues under its own rules, unless they are unknown', async () => {
+    const empty = { height: 0, timeMs: 0, due: {}, root: hex(mapRoot(emptyMap)), entries: [] };
+    let table!: SimulatedTable;
+    let from = JSON.stringify({ ...empty, rules: 5 });
+    const setup = (world: SimulatedWorld): void => {
+      table = world.table('bank', bank, rows);
+      world.host('ann', (ann) => {
+        ann.send('bank', 'apply', [transfer(5)], {
+          answered: () => void (from = world.snapshot()),
+        });
+      });
+    };
+    for (const cents of [5, 10]) {
+      await simulate({ faults: noFaults, setup, from }, { seed: 1 });
+      expect([JSON.parse(from).rules, table.get('b')]).toEqual([5, { cents }]);
+    }
+    const later = JSON.stringify({ ...empty, rules: latestRules() + 1 });
+    await expect(simulate({ setup, from: later })).rejects.toThrow('cannot simulate');
   });
 });
 
