@@ -32,7 +32,7 @@ export function laneRoutes(deps: ApiDeps): readonly Route[] {
       const indexed = await node.tableJob(id);
       return json({
         state: record.state,
-        deps: record.subtasks,
+        parts: record.subtasks,
         table: indexed && {
           address: hex(indexed.table),
           version: indexed.version,
