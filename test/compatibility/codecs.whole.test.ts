@@ -1,4 +1,4 @@
-// Goal: every encoding with several layouts accepts, returns and rejects what it did in release 0.7.
+// Goal: every encoding with several layouts accepts, returns and rejects what it did in release 0.8.
 // Method: draw valid values from the released shapes, damage their structure or their bytes, and give them to
 // the released codec and to the current one. The current one may add tags, but changes no field.
 import { createRequire } from 'node:module';
@@ -7,22 +7,20 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../node/base/temporary.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { type Codec, codec } from '../../protocol/codec/codec.ts';
-import { readPlain, writePlain } from '../../protocol/codec/plain.ts';
+import { writePlain } from '../../protocol/codec/plain.ts';
 import { extended, type Shape, uint } from '../../protocol/codec/schema.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { extractCommit, hasCommit } from '../support/released/commit-sources.ts';
 import { Draw } from '../support/spec/wire-cases.ts';
-import { mutatedWire, usesAddedLayout, wireOfShape } from '../support/spec/wire-of-form.ts';
+import { mutatedWire, wireOfShape } from '../support/spec/wire-of-form.ts';
 
-const commit = '63ef2038';
-/** The last field of each layout that later rules have added. */
-const addedLayouts = ['lifeMs', 'isSealed', 'hints', 'profile'];
+const commit = 'c1689eb6';
 const caseCount = 600;
 const load = createRequire(import.meta.url);
 
 /** The codecs of a checkout. Those of the state are private, so a cursor that returns them reveals them. */
-function codecsOf(root: string, files: Record<'orders' | 'rounds' | 'change', string>) {
+function codecsOf(root: string) {
   const from = (path: string) => load(join(root, 'protocol', path));
   const key = new Uint8Array(32);
   const cursor = { place: (format: Codec<unknown>) => format };
@@ -36,22 +34,22 @@ function codecsOf(root: string, files: Record<'orders' | 'rounds' | 'change', st
     queue: orders.page(0),
     group: orders.group(),
     task: from('ledger/tasks/store.ts').taskStore(cursor).task(key),
-    log: from(files.orders).groupLogCodec,
-    result: from(files.orders).groupResultCodec,
-    gathered: from(files.rounds).gatheredCodec,
-    change: from('codec/codec.ts').codec('change', 65_536, from(files.change).tableChangeShape),
+    log: from('table/encoding/orders.ts').groupLogCodec,
+    result: from('table/encoding/orders.ts').groupResultCodec,
+    gathered: from('table/encoding/rounds.ts').gatheredCodec,
+    change: from('codec/codec.ts').codec(
+      'change',
+      65_536,
+      from('table/encoding/change.ts').tableChangeShape,
+    ),
     job: from('ledger/job-record.ts').recordCodec,
     genesis: from('ledger/genesis.ts').genesisCodec,
   };
 }
 
-const current = codecsOf(packageRoot, {
-  orders: 'table/encoding/orders.ts',
-  rounds: 'table/encoding/rounds.ts',
-  change: 'table/encoding/change.ts',
-});
+const current = codecsOf(packageRoot);
 
-const geneses = [1, 2, 4, 6].map((version) =>
+const geneses = [1, 2, 4, 6, 7].map((version) =>
   devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version }),
 );
 
@@ -82,7 +80,6 @@ function compare<Released, Now>(name: string, released: Codec<Released>, now: Co
     const valid = writePlain(wire);
     const flipped = valid.with(d.below(valid.length), d.below(256));
     for (const bytes of [valid, flipped, writePlain(mutatedWire(d, wire))]) {
-      if (usesAddedLayout(readPlain(bytes), released.shape, now.shape, addedLayouts)) continue;
       const expected = answerOf(released, bytes);
       expect(answerOf(now, bytes), hex(bytes)).toMatchObject(expected);
       counts['code' in expected ? 'rejected' : 'accepted']++;
@@ -92,17 +89,13 @@ function compare<Released, Now>(name: string, released: Codec<Released>, now: Co
 }
 
 // These tests need the repository's git history.
-describe.skipIf(!hasCommit(commit))('the codecs of release 0.7', () => {
+describe.skipIf(!hasCommit(commit))('the codecs of release 0.8', () => {
   let directory: string;
   let released: typeof current;
   beforeAll(() => {
     directory = temporaryFolder('release');
     extractCommit(commit, directory);
-    released = codecsOf(directory, {
-      orders: 'table/order-formats.ts',
-      rounds: 'table/round-formats.ts',
-      change: 'table/change.ts',
-    });
+    released = codecsOf(directory);
   });
   afterAll(() => removeTemporaryFolder(directory));
 

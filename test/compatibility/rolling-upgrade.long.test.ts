@@ -1,11 +1,11 @@
-// Goal: a loaded network of release 0.7.0 (commit 63ef2038) upgrades node by node, switches to rules 7, and
-// moves its table to runtime 3, without a lost or repeated payment. The library, commands, mirror and Python
-// client of 0.7 work until the switch, and then ask for an upgrade. So does a validator that stays on 0.7.
-// Method: the sources of that release are taken from git. Six validator processes run, because five can
-// switch without the sixth. Back ends pay throughout, and upgrade their client when it says so.
+// Goal: a loaded network of release 0.8.0 (commit c1689eb6) upgrades node by node, without a lost or repeated
+// payment. The library, commands, mirror and Python client of each release work with the nodes of the other.
+// Meanwhile, the network switches from rules 6 to 7 with open jobs and a bulk batch, and converts a table.
+// Method: the sources of that release are taken from git. Four validator processes run. The switch happens while
+// two of them are upgraded, so that every quorum needs both releases under both rules. Back ends pay throughout.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -14,29 +14,25 @@ import * as current from '../../node/client/index.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import definition from '../../programs/templates/table/source/program.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
+import { isLong } from '../support/effort.ts';
+import { founders } from '../support/nodes/consortium.ts';
 import { pythonDriver, pythonPackageEnvironment, pythonPath } from '../support/python-client.ts';
 import { commandLine } from '../support/released/command-line.ts';
 import { hasCommit, installCommit } from '../support/released/commit-sources.ts';
-import { holdSubmission } from '../support/released/held-submission.ts';
 import { words } from '../support/released/recording.ts';
-import type { Answer } from '../support/released/released.ts';
 import {
   accountNames,
-  type Failure,
-  needsUpgrade,
   newShopPayments,
   openingCents,
   type Payer,
   payerOf,
   type ShopPayment,
 } from '../support/released/shop-payments.ts';
+import { countPrimes, payInterest, switchRules } from '../support/released/switch-load.ts';
 import { newLedgerNetwork, query, table, timed } from '../support/tables/ledger-network.ts';
 import { until } from '../support/until.ts';
 
-const commit = '63ef2038';
-const early = ['a', 'b', 'c', 'd', 'e'];
-const late = 'f';
-const members = [...early, late];
+const commit = 'c1689eb6';
 const load = createRequire(import.meta.url);
 
 type Network = ReturnType<typeof newLedgerNetwork>;
@@ -59,7 +55,6 @@ function releaseAt(root: string, network: Network, library: typeof current) {
     script: join(root, 'node/anwansi.mjs'),
     offline: (line: string) => commands.run(words(line)),
     run: (line: string, url: string) => commands.run(online(line), url),
-    ask: (line: string, url: string) => commands.ask(online(line), url),
     start: (line: string, url: string) => {
       const started = commands.start(online(line).map((one) => one.replace('{api}', url)));
       onTestFinished(() => void started.child.kill('SIGKILL'));
@@ -104,49 +99,33 @@ function releaseAt(root: string, network: Network, library: typeof current) {
   };
 }
 
-const call = ({ input }: ShopPayment): string => `table call ${table} pay ${JSON.stringify(input)}`;
-const callOnce = (payment: ShopPayment): string =>
-  `${call(payment)} --id ${payment.key.id} --created-ms ${payment.key.createdMs}`;
+const callOnce = ({ input, key }: ShopPayment): string =>
+  `table call ${table} pay ${JSON.stringify(input)} --id ${key.id} --created-ms ${key.createdMs}`;
 const mirror = `table mirror ${table} pay.db --since 0`;
 const primes = 'run primes --params {"from":0,"to":1000}';
-
-const failureOf = ({ exitCode, documents }: Answer) => ({
-  exitCode,
-  ...documents.at(-1)!.errors?.[0],
-});
-const rejectionOf = (work: Promise<unknown>): Promise<unknown> =>
-  work.then(
-    () => 'it has succeeded',
-    ({ code, message, mayBeApplied }: Failure) => ({ code, message, mayBeApplied }),
-  );
-const outdated = { code: 'STATE_PROOF_VERSION', message: expect.stringContaining('a newer one') };
-const outdatedPython = {
-  code: 'API_CLIENT_OUTDATED',
-  message: expect.stringContaining('upgrade the package'),
-};
 
 /** Repeats a write that is safe to repeat if a busy computer has let its transaction expire. */
 const despiteLoad = <T>(write: () => Promise<T>): Promise<T> =>
   retry(write, {
-    delayMs: (error, failures) => (failures < 5 && !needsUpgrade(error as Failure) ? 1_000 : null),
+    delayMs: (_, failures) => (failures < 5 ? 1_000 : null),
   });
 
-/** Six validators of 0.7, and a table that 0.7 has built from its template. */
+/** Four validators of 0.8, and a table that 0.8 has built from its template. */
 async function startReleasedShop() {
   const checkout = newPlace();
   onTestFinished(checkout.remove, 60_000);
   installCommit(commit, checkout.directory);
-  const network = newLedgerNetwork(0, members);
+  const network = newLedgerNetwork(0);
   onTestFinished(network.remove, 60_000);
   const library: typeof current = load(join(checkout.directory, 'node/client/index.ts'));
   const old = releaseAt(checkout.directory, network, library);
   await old.offline('program new shop --template table');
   old.link();
   await old.offline('program build shop');
-  await network.found('--rules 6 --epoch 20s');
-  await Promise.all(members.map((name) => network.start(name, { script: old.script })));
-  await network.advances(...members);
-  const urls = members.map((name) => network.client(name).url);
+  await network.foundWithRules(6, '--epoch 20s');
+  await Promise.all(founders.map((name) => network.start(name, { script: old.script })));
+  await network.advances(...founders);
+  const urls = founders.map((name) => network.client(name).url);
   await old.run(`table create ${table} --program shop`, urls[0]!);
   const shop = await old.open(urls);
   const createdMs = Date.now();
@@ -157,9 +136,10 @@ async function startReleasedShop() {
   return { network, urls, old, upgraded: releaseAt(packageRoot, network, current) };
 }
 
-/** Each client of a release reads, writes and verifies through one node. */
+/** Each client of a release reads and writes through one node. `verifier` checks its files. */
 async function expectClientsWork(
   release: Release,
+  verifier: Release,
   url: string,
   next: () => ShopPayment,
   { path }: Network,
@@ -192,162 +172,86 @@ async function expectClientsWork(
   ]);
   expect.soft([answer, job]).toMatchObject([deposits, { result: { text: '168' } }]);
   for (const file of ['paid.proof', 'row.proof', 'row.statement'])
-    expect.soft(await release.verify(file), file).toEqual([0, 0]);
+    expect.soft(await verifier.verify(file), file).toEqual([0, 0]);
 }
+
+const versionsFile = new URL('../../protocol/versions.ts', import.meta.url).href;
+const forgetRules7 = `(await import(${JSON.stringify(versionsFile)})).rulesVersions.length = 6`;
+/** Node options for a release that knows only rules 1 to 6. */
+const withoutRules7 = ['--import', `data:text/javascript,${encodeURIComponent(forgetRules7)}`];
 
 // A shallow clone lacks the release.
 const withRelease = test.skipIf(!hasCommit(commit) || pythonPath === undefined);
 
-withRelease('a network of 0.7 moves to rules 7 and runtime 3 under load', async () => {
-  const { network, urls, old, upgraded } = await timed('0.7 runs', startReleasedShop);
+withRelease('a network of 0.8 upgrades and switches its rules under load', async () => {
+  const { network, urls, old, upgraded } = await timed('0.8 runs', startReleasedShop);
   const { path, status } = network;
-  const [api, second] = urls as [string, string];
+  const [first, second, , last] = urls as [string, string, string, string];
   const payments = newShopPayments();
-  const { program: first, version: since } = await old.run(`table status ${table}`, api);
+  const { program, version: since } = await old.run(`table status ${table}`, first);
+  await old.run(`table audit ${table} --since ${since - 1} --save before.audit`, first);
   const oldMirror = old.start(mirror, second);
-  const upgradedShop = await upgraded.open(urls);
-  const stream = payments.keepPaying(
-    {
-      'library of 0.7': payerOf(await old.open([second])),
-      'library of 0.7 with a list': payerOf(await old.open(urls.toReversed())),
-      'Python of 0.7': old.pythonPayer([api]),
-      'Python of 0.7 with a list': old.pythonPayer(urls.toReversed()),
-      'current library': payerOf(upgradedShop),
-      'current Python': upgraded.pythonPayer(urls.toReversed()),
-    },
-    payerOf(upgradedShop),
-  );
-  await stream.anyProgress();
-
-  // The nodes upgrade, and the clients of 0.7 keep working.
+  const upgradedShop = await upgraded.open(urls.toReversed());
+  const stream = payments.keepPaying({
+    'library of 0.8': payerOf(await old.open(urls)),
+    'Python of 0.8': old.pythonPayer(urls),
+    'current library': payerOf(upgradedShop),
+    'current Python': upgraded.pythonPayer(urls.toReversed()),
+  });
   const install = (name: string) =>
     timed(`${name} is upgraded`, async () => {
+      expect((await status(name)).software).toContain('0.8.0');
       await network.start(name);
       expect((await status(name)).software).toContain(manifest.version);
       await network.awaitProposal(name);
       await stream.anyProgress();
     });
-  for (const name of early) await install(name);
-  await timed('clients of 0.7 work', () =>
-    Promise.all([stream.progress(), expectClientsWork(old, api, payments.next, network)]),
+  /** Each release uses a node of the other, and the other verifies its files. */
+  const expectMixedClients = () =>
+    timed('the clients of both releases work', async () => {
+      await expectClientsWork(old, upgraded, first, payments.next, network);
+      await expectClientsWork(upgraded, old, last, payments.next, network);
+      await stream.progress();
+    });
+
+  await stream.anyProgress();
+  for (const name of ['a', 'b']) await install(name);
+  if (isLong) await expectMixedClients();
+
+  await network.init('outdated');
+  await network.start('outdated', { nodeOptions: withoutRules7 });
+  const expectInterest = await payInterest(network);
+  const expectJobs = await countPrimes(network);
+  const { height, transition } = await timed('the rules change', () =>
+    switchRules(network, 'savings'),
   );
-  await old.run(`table audit ${table} --since ${since} --save before.audit`, api);
+  await expectJobs(height);
+  expect(transition).toMatchObject({ each: '{"kind":"interest"}', failure: null });
+  expect(transition.endedHeight).toBeGreaterThanOrEqual(height);
+  await despiteLoad(() => upgraded.run('table convert savings', first));
+  expect(await old.run('table status savings', last)).toMatchObject({ tableFormat: 2 });
+  await expectInterest();
+  // A node that lacks the new rules says so, and catches up after its upgrade.
+  const stopped = await network.firms.outdated!.process!.ended;
+  expect(stopped.exitCode).toBe(2);
+  expect(stopped.err).toMatch(/NETWORK_RULES_UNKNOWN.*this network now has rules 7/);
+  await network.start('outdated');
+  await until('it catches up', async () => (await network.height('outdated')) > height);
+  await network.stop('outdated');
+
+  await expectMixedClients();
+  for (const name of ['c', 'd']) await install(name);
+
+  // The current release continues the mirror, and installs its own build of the same project.
   await network.awaitMirror(oldMirror, path('pay.db'));
-  const idleShop = await old.open([api]);
-  expect(stream.backEnds.flatMap(({ failures }) => failures.filter(needsUpgrade))).toEqual([]);
-
-  // These writes of 0.7 are delivered before the switch, and get their answers after it.
-  for (const name of early.slice(1)) await network.cli(name, 'node rules --ready 7');
-  const switched = Promise.withResolvers<void>();
-  const begin = async (submit: (url: string, payment: ShopPayment) => Promise<unknown>) => {
-    const { url, held } = await holdSubmission(api, switched.promise);
-    const payment = payments.next();
-    const ended = submit(url, payment);
-    await Promise.race([held, ended]);
-    return { payment, ended };
-  };
-  const [plain, ...withIds] = await Promise.all([
-    begin((url, payment) => old.ask(call(payment), url).then(failureOf)),
-    begin((url, payment) => old.ask(callOnce(payment), url).then(failureOf)),
-    begin(async (url, payment) => rejectionOf(payerOf(await old.open([url]))(payment))),
-    begin((url, payment) => rejectionOf(old.pythonPayer([url])(payment))),
-  ]);
-  await network.cli(early[0]!, 'node rules --ready 7');
-  const hasSwitched = async () =>
-    (await network.client('a').blocks({ limit: 1 })).data[0]!.header.version === 7;
-  await timed('the rules change', () => until('the rules change', hasSwitched, 600_000));
-  switched.resolve();
-
-  // The validator that stayed on 0.7 stops, and catches up after its upgrade.
-  const { child, ended } = network.firms[late]!.process!;
-  await until('the validator of 0.7 stops', () => child.exitCode !== null);
-  const stopped = await ended;
-  expect.soft(stopped.exitCode).toBe(2);
-  expect.soft(stopped.err).toMatch(/NETWORK_RULES_UNKNOWN.*this network now has rules 7/);
-  await install(late);
-  await stream.progress();
-
-  // Every client of 0.7 asks for an upgrade, and none denies a write that was applied.
-  const inFlight = await Promise.all([plain, ...withIds].map(({ ended }) => ended));
-  expect
-    .soft(inFlight)
-    .toMatchObject(
-      [outdated, outdated, outdated, outdatedPython].map((one) => ({ ...one, mayBeApplied: true })),
-    );
-  payments.allowOnce(plain.payment);
-  const repeatAll = () =>
-    Promise.all(
-      withIds.map(({ payment }) =>
-        despiteLoad(() => upgradedShop.pay.attempt(payment.input, payment.key)),
-      ),
-    );
-  expect.soft(await repeatAll()).toContainEqual(expect.objectContaining({ repeated: true }));
-  for (const { name, failures } of stream.backEnds)
-    expect.soft(failures.filter(needsUpgrade).length, name).toBe(name.includes('0.7') ? 1 : 0);
-  const mirrorEnd = await oldMirror.ended;
-  expect.soft(mirrorEnd.exitCode).toBe(5);
-  expect.soft(mirrorEnd.out).toMatch(/STATE_PROOF_VERSION.*a newer one/s);
-  expect.soft(failureOf(await old.ask(call(payments.forbidden()), api))).toMatchObject({
-    ...outdated,
-    mayBeApplied: false,
-  });
-  const { input } = payments.forbidden();
-  expect
-    .soft(await rejectionOf(old.python([api], 'call', { name: 'pay', input })))
-    .toMatchObject(outdatedPython);
-  // A client that was open before the switch may or may not notice it before it sends.
-  const afterIdle = payments.forbidden();
-  const idleEnd = await rejectionOf(idleShop.pay(afterIdle.input));
-  expect.soft(idleEnd).toMatchObject(outdated);
-  if ((idleEnd as Failure).mayBeApplied) payments.allowOnce(afterIdle);
-  for (const read of [
-    () => old.open([api]),
-    () => old.open(urls),
-    () => idleShop.deposits({ branch: 'north' }),
-    () => idleShop.$rows.accounts.get('ama'),
-    () => idleShop.$events.paid.follow()[Symbol.asyncIterator]().next(),
-  ])
-    expect.soft(await rejectionOf(read())).toMatchObject(outdated);
-  for (const nodes of [[api], urls])
-    expect
-      .soft(await rejectionOf(old.python(nodes, 'get', { key: 'accounts:ama' })))
-      .toMatchObject(outdatedPython);
-  for (const line of [`table get ${table} accounts:ama`, `table audit ${table} --since ${since}`])
-    expect.soft(failureOf(await old.ask(line, api))).toMatchObject(outdated);
-  expect.soft(failureOf(await old.ask(`${primes} --name paid`, api))).toMatchObject({
-    ...outdated,
-    code: 'RECEIPT_VERSION',
-  });
-  expect
-    .soft((await upgraded.offline(`job result paid --api ${api} --trust trust.json`)).result.text)
-    .toBe('168');
-  for (const line of [`table status ${table}`, `table log ${table}`]) await old.run(line, api);
-  for (const release of [old, upgraded])
-    expect.soft(await release.verify('paid.proof')).toEqual([0, 0]);
-
-  // The current release continues the mirror, and installs the same definition on runtime 3.
-  const [stored] = await query<{ version: number }>(
-    path('pay.db'),
-    'select version from anwansi_mirrors',
-  );
+  oldMirror.child.kill();
+  await oldMirror.ended;
   const newMirror = upgraded.start(mirror, second);
-  const recipe = JSON.parse(readFileSync(path('shop/program.json'), 'utf8'));
-  expect(recipe.runtime).toBe(2);
-  writeFileSync(path('shop/program.json'), JSON.stringify({ ...recipe, runtime: 3 }));
   upgraded.link();
-  await timed('runtime 3 is deployed', () =>
-    despiteLoad(() => upgraded.run(`table deploy ${table} --program shop`, api)),
-  );
-  const { program: last } = await upgraded.run(`table status ${table}`, api);
-  expect(last).not.toBe(first);
-  // The ids of runtime 2 still count.
-  expect.soft(await repeatAll()).toMatchObject(withIds.map(() => ({ repeated: true })));
-  await Promise.all([
-    stream.progress(),
-    expectClientsWork(upgraded, urls.at(-1)!, payments.next, network),
-  ]);
-  for (const file of ['paid.proof', 'row.proof', 'row.statement', 'job.receipt'])
-    expect.soft(await old.verify(file), file).toEqual([5, 5]);
+  await despiteLoad(() => upgraded.run(`table deploy ${table} --program shop`, first));
+  const { program: rebuilt } = await upgraded.run(`table status ${table}`, first);
+  expect(rebuilt).not.toBe(program);
+  await stream.progress();
 
   await stream.finish();
   await network.awaitMirror(newMirror, path('pay.db'));
@@ -357,12 +261,8 @@ withRelease('a network of 0.7 moves to rules 7 and runtime 3 under load', async 
     `select version from ${table}_versions order by version`,
   );
   expect(versions.map(({ version }) => version)).toEqual([...versions.keys()]);
-  expect(stored!.version).toBeGreaterThan(since);
-  // The audit continues the evidence of 0.7, and must notice the change of program.
-  const audit = `table audit ${table} --program ${first}`;
-  expect.soft((await upgraded.ask(`${audit} --since ${since}`, api)).exitCode).toBe(4);
-  expect(await upgraded.run(`${audit} --program ${last} --save before.audit`, api)).toMatchObject({
-    verdict: 'verified',
-  });
+  // The audit continues the evidence of 0.8.
+  const audit = `table audit ${table} --program ${program} --program ${rebuilt} --save before.audit`;
+  expect(await upgraded.run(audit, first)).toMatchObject({ verdict: 'verified' });
   await network.expectAgreement();
 });

@@ -1,7 +1,7 @@
 // Goal: on a wide-area network, no fault loses or repeats a write, makes a validator vote twice, or stops
-// the network for good. Validators of releases 0.3.0 to 0.7.0 work in the same network.
+// the network for good. Validators of release 0.8.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
-// fault after another under a workload, and check its history: under rules 7, and under rules 6 with and without
+// fault after another under a workload, and check its history: under rules 6, and under rules 7 with and without
 // validators of the last release. The logs stay in reports/internet/.
 // Needs: namespaces
 import { randomUUID } from 'node:crypto';
@@ -32,19 +32,13 @@ import { until } from '../../support/until.ts';
 const all = [0, 1, 2, 3];
 const mbitPerSecond = 20;
 const hourMs = 3_600_000;
-const releases = {
-  '0.3.0': 'a4aa3fdc',
-  '0.4.0': '2c5f7fac',
-  '0.5.0': 'ee227384',
-  '0.6.0': '70ecaf71',
-  '0.7.0': '63ef2038',
-};
+const lastRelease = 'c1689eb6';
 const reports = join(packageRoot, 'reports/internet');
 
 /** The networks that suffer the faults. A shallow clone lacks the release. */
 const workloadNetworks = [
   { name: 'rules-7', rules: 7, commit: null },
-  { name: 'rules-6-mixed', rules: 6, commit: releases['0.7.0'] },
+  { name: 'rules-7-mixed', rules: 7, commit: lastRelease },
   { name: 'rules-6', rules: 6, commit: null },
 ].filter(({ commit }) => commit === null || hasCommit(commit));
 
@@ -214,14 +208,12 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
     });
   });
 
-  // A shallow clone lacks the releases.
-  test
-    .skipIf(!Object.values(releases).every(hasCommit))
-    .each(someOf(Object.entries(releases).reverse()))(
-    'validators of %s share queries and tables',
-    async (version, commit) => {
+  // A shallow clone lacks the release.
+  test.skipIf(!hasCommit(lastRelease))(
+    'validators of the last release share queries and tables',
+    async () => {
       await withDeployment(
-        { checkouts: mixedCheckouts(commit), logs: join(reports, `mixed-${version}`) },
+        { checkouts: mixedCheckouts(lastRelease), logs: join(reports, 'mixed') },
         async (deployment) => {
           const { area, nodes, directory } = deployment;
           await area.shape(mbitPerSecond);

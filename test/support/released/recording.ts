@@ -55,7 +55,9 @@ export function readAnswers<Answers>(fixture: string, directory: string): Answer
     .replaceAll('{place}', directory)
     // This field depends on the clock: the trust file was only seconds old at the time.
     .replaceAll('"mayHaveLeft": false', '"mayHaveLeft": true');
-  return JSON.parse(text).answers;
+  const recorded = JSON.parse(text);
+  // The fixtures of frozen rules name no commit, and have their answers at the top level.
+  return recorded.answers ?? recorded;
 }
 
 export function writeSurface(fixture: string, surface: Surface): void {

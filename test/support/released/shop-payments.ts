@@ -6,6 +6,7 @@ import { expect, onTestFinished } from 'vitest';
 import { wait } from '../../../node/base/async.ts';
 import type { TableClient } from '../../../node/client/index.ts';
 import type definition from '../../../programs/templates/table/source/program.ts';
+import type { ProtocolError } from '../../../protocol/errors.ts';
 import { query, table } from '../tables/ledger-network.ts';
 import { until } from '../until.ts';
 
@@ -15,17 +16,12 @@ export type ShopPayment = {
   readonly key: { readonly id: string; readonly createdMs: number };
 };
 export type Payer = (payment: ShopPayment) => Promise<unknown>;
-export type Failure = { code?: string; message?: string; mayBeApplied?: boolean };
 
 export const accountNames: readonly string[] = ['ama', 'jonas', 'mei', 'omar', 'rosa'];
 export const openingCents = 10 ** 12;
 const paymentCountMax = 20_000;
 const tryCountMax = 60;
 const pauseMs = 200;
-
-/** The codes with which a client of 0.7 says that it cannot read the network's proofs. */
-export const needsUpgrade = ({ code }: Failure): boolean =>
-  code === 'STATE_PROOF_VERSION' || code === 'API_CLIENT_OUTDATED';
 
 export const payerOf =
   (shop: Shop): Payer =>
@@ -35,7 +31,6 @@ export const payerOf =
 export function newShopPayments() {
   /** The payments that must have run once by the end. */
   const due = new Map<number, ShopPayment['input']>();
-  const inDoubt = new Set<number>();
   let count = 0;
   const next = (): ShopPayment => {
     const cents = ++count;
@@ -44,29 +39,15 @@ export function newShopPayments() {
     due.set(cents, input);
     return { input, key: { id: `p${cents}`, createdMs: Date.now() } };
   };
-  /** A payment that must never run. */
-  const forbidden = (): ShopPayment => {
-    const payment = next();
-    due.delete(payment.input.cents);
-    return payment;
-  };
-  /** A payment without an id has failed with `mayBeApplied`, so it must have run at most once. */
-  const allowOnce = ({ input }: ShopPayment): void => {
-    due.set(input.cents, input);
-    inDoubt.add(input.cents);
-  };
 
-  /**
-   * Each back end pays in a loop, and repeats a failed payment with its id. When its client asks for an
-   * upgrade, it continues with `upgraded`.
-   */
-  const keepPaying = (payers: Readonly<Record<string, Payer>>, upgraded: Payer) => {
+  /** Each back end pays in a loop, and repeats a failed payment with its id. */
+  const keepPaying = (payers: Readonly<Record<string, Payer>>) => {
     let isOver = false;
     const backEnds = Object.entries(payers).map(([name, pay]) => ({
       name,
       pay,
       paidCount: 0,
-      failures: [] as Failure[],
+      failures: [] as ProtocolError[],
     }));
     const loop = async (backEnd: (typeof backEnds)[number]): Promise<void> => {
       const deliver = async (payment: ShopPayment): Promise<unknown> => {
@@ -74,8 +55,7 @@ export function newShopPayments() {
           try {
             return await backEnd.pay(payment);
           } catch (error) {
-            backEnd.failures.push(error as Failure);
-            if (needsUpgrade(error as Failure)) backEnd.pay = upgraded;
+            backEnd.failures.push(error as ProtocolError);
             await wait(1_000);
           }
         throw new Error(`${backEnd.name} cannot pay`, { cause: backEnd.failures.at(-1) });
@@ -96,7 +76,6 @@ export function newShopPayments() {
       await Promise.race([ended, until(`${which} back end pays`, isMet, 600_000)]);
     };
     return {
-      backEnds,
       /** Each waits for a payment that begins after the call: of every back end, or of any. */
       progress: (): Promise<void> => progressOf('every'),
       anyProgress: (): Promise<void> => progressOf('some'),
@@ -118,10 +97,7 @@ export function newShopPayments() {
       page = await shop.$events.paid.read({ after: page.cursor });
       events.push(...page.events);
     }
-    const paid = new Set(events.map(({ value }) => value.cents));
-    const expected = byAmount(due.values()).filter(
-      ({ cents }) => paid.has(cents) || !inDoubt.has(cents),
-    );
+    const expected = byAmount(due.values());
     expect(byAmount(events.map(({ value }) => value))).toEqual(expected);
     const calls = await query<{ message: string; reply: string }>(
       mirror,
@@ -143,5 +119,5 @@ export function newShopPayments() {
       `${expected.length} payments ran once; ${calls.length - firsts.length} calls were repeats`,
     );
   };
-  return { next, forbidden, allowOnce, keepPaying, expectEachOnce };
+  return { next, keepPaying, expectEachOnce };
 }

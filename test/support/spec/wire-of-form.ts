@@ -75,31 +75,3 @@ export function withoutTags(value: unknown, shape: Shape<unknown>): unknown {
       return value;
   }
 }
-
-/** Whether some struct in a wire value has the length of a layout that only `later` has, and that is named. */
-export function usesAddedLayout(
-  wire: Wire | undefined,
-  { form: before }: Shape<unknown>,
-  { form: later }: Shape<unknown>,
-  lastFields: readonly string[],
-): boolean {
-  if (!Array.isArray(wire)) return false;
-  const uses = (part: Wire, a?: Shape<unknown>, b?: Shape<unknown>): boolean =>
-    a !== undefined && b !== undefined && usesAddedLayout(part, a, b, lastFields);
-  if (before?.kind === 'nullable' && later?.kind === 'nullable')
-    return uses(wire, before.shape, later.shape);
-  if (before?.kind === 'list' && later?.kind === 'list')
-    return wire.some((entry) => uses(entry, before.shape, later.shape));
-  if (before?.kind === 'union' && later?.kind === 'union')
-    return uses(
-      wire[1],
-      Object.values(before.variants)[wire[0]],
-      Object.values(later.variants)[wire[0]],
-    );
-  if (before?.kind !== 'struct' || later?.kind !== 'struct') return false;
-  const hasLength = (layout: object): boolean => Object.keys(layout).length === wire.length;
-  const old = before.layouts.find(hasLength);
-  const now = later.layouts.find(hasLength);
-  if (old === undefined) return lastFields.includes(Object.keys(now ?? {}).at(-1) ?? '');
-  return Object.keys(old).some((name, at) => uses(wire[at], old[name], now?.[name]));
-}
