@@ -170,7 +170,7 @@ describe('releases', () => {
 
   test('name the commit that made their fixtures in the table of releases', () => {
     const listed = [...read('docs/compatibility.md').matchAll(/^\|.*\| `(\w{7})\w*` \|/gm)];
-    const releases = ['0.7', '0.6', '0.5', '0.4', '0.3', '0.2-second', '0.2-first', '0.1'];
+    const releases = ['0.8', '0.7', '0.6', '0.5', '0.4', '0.3', '0.2-second', '0.2-first', '0.1'];
     const fixtures = releases.map((name) =>
       JSON.parse(read(`test/fixtures/release-${name}/answers.json`)).commit.slice(0, 7),
     );
