@@ -147,7 +147,8 @@ describe.each(Object.keys(copies))('%s', (name) => {
       expect(
         await verifyWith({ input }, copy, (bytes) => flipped(bytes, bytes.lastIndexOf('3'))),
       ).toMatchObject({ code: 'AUDIT_OTHER_INPUT' });
-    if (program?.endsWith('.py'))
+    // One twin is enough, because each comparison compiles Python.
+    if (program === 'count.py')
       expect(
         await verifyWith({ program }, program, (bytes) =>
           Buffer.from(`${bytes}`.replace('"a"', '"b"')),

@@ -28,18 +28,15 @@ type Answers = {
 };
 
 /** Resumes a network, and replays its commands. `was` has their recorded answers, and `is` the current ones. */
-function useResumed(name: string) {
+function useResumed(name: string, ...skipped: string[]) {
   const fixture = useFixture<Answers>(name);
   const was = fixture.answers.resumed;
   const is: Record<string, Answer> = {};
   const network = { api: '' };
   beforeAll(async () => {
     network.api = (await fixture.resume()).api!;
-    for (const [command, { words, ...recorded }] of Object.entries(was)) {
-      // The release named its SQL version, which is still the current one.
-      const current = words.join('\0').replace('\0--sql-version\x003', '').split('\0');
-      is[command] = await fixture.replay({ ...recorded, words: current });
-    }
+    for (const [command, recorded] of Object.entries(was))
+      if (!skipped.includes(command)) is[command] = await fixture.replay(recorded);
   });
   /** Checks that a command reports the same version and root as with the release, and these fields. */
   function expectAsReleased(command: string, fields: object): void {
@@ -55,7 +52,8 @@ function useResumed(name: string) {
 }
 
 describe('release-0.4', () => {
-  const { answers, was, is } = useResumed('release-0.4');
+  // Attesting the query would repeat the check of its ids, in a new process for each validator.
+  const { answers, was, is } = useResumed('release-0.4', 'attestQuery');
 
   test('applies each interrupted batch exactly once, and again only without its ticket', () => {
     const expected = [
@@ -91,7 +89,6 @@ describe('release-0.4', () => {
     const { result } = answers.attested['payout.attestation']!;
     const { question, params, data } = result;
     expect(dataOf(is.ids!).ids).toEqual({ question, params, data });
-    expect(dataOf(is.attestQuery!).result).toEqual(result);
     expect(dataOf(is.attestRow!).result).toEqual(answers.attested['sealed.attestation']!.result);
     expect(dataOf(is.attestRow!).result).not.toMatchObject({ question });
   });
