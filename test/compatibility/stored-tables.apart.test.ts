@@ -2,6 +2,8 @@
 // journals, mirrors and tokens. Today's clients work with their installed programs, of runtimes 1 and 2.
 // Method: start the current code on the stored files, with the clock set to shortly after they were made, and
 // replay the commands that were recorded with the release. The tests of one network run in order.
+// Needs: postgres
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createClient, devAccount, openTable } from '../../node/client/index.ts';
@@ -14,6 +16,7 @@ import { type Round, runRound } from '../fixtures/release-0.7/shop/back-end.ts';
 import definition from '../fixtures/release-0.7/shop/source/program.ts';
 import { type Answer, changed, codeOf, dataOf } from '../support/released/released.ts';
 import { useFixture } from '../support/released/stored-fixture.ts';
+import { lacksPostgres, startPostgres } from '../support/tables/postgres.ts';
 import { until } from '../support/until.ts';
 
 type Answers = {
@@ -155,7 +158,8 @@ describe('the closed network of release-0.4', () => {
 });
 
 describe('release-0.5', () => {
-  const { was, is, expectAsReleased, expectMirrorContinues } = useResumed('release-0.5');
+  const { path, ask, run, answers, was, is, expectAsReleased, expectMirrorContinues } =
+    useResumed('release-0.5');
 
   test('returns the outcome of a write with an id, and refuses that id for other messages', () => {
     expectAsReleased('sameId', { repeated: true });
@@ -177,6 +181,23 @@ describe('release-0.5', () => {
   });
 
   test('continues the mirror, which then proves every version', expectMirrorContinues);
+
+  // It needs Debian's package postgresql.
+  test.skipIf(lacksPostgres)('continues the PostgreSQL mirror, unless it was changed', async () => {
+    const { url, remove } = await startPostgres();
+    onTestFinished(remove);
+    const psql = (...words: string[]) =>
+      execFileSync('psql', ['-v', 'ON_ERROR_STOP=1', ...words, url]);
+    psql('--file', path('bank.sql'));
+    const mirror = `table mirror bank ${url} --once --api {api}`;
+    expect(await run(mirror)).toMatchObject({ version: answers.history.length });
+    for (const { words, documents } of answers.history) {
+      const read = await ask(words.with(words.indexOf('bank.db'), url));
+      expect(changed(documents, read.documents)).toEqual([]);
+    }
+    psql('--command', `update bank_rows set value = '{"cents":9}'`);
+    expect(codeOf(await ask(mirror))).toBe('MIRROR_DAMAGED');
+  });
 
   test('reads and changes the pages that are stored as differences', () => {
     expectAsReleased('wideBefore', { rows: 2_000 });
