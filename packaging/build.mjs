@@ -1,16 +1,17 @@
 /**
  * Builds the npm packages. Node does not run TypeScript inside node_modules, so a package has compiled
- * files in dist/, the data that they read, and a package.json whose exports point to them. The
- * repository's own package.json is restored after packing.
+ * files in dist/, the data that they read, and a package.json whose exports point to them. It is put
+ * together in a temporary staging folder, so that packing changes nothing in the clone.
  *
  * npm ignores the lock file of a package that it installs. `bundleDependencies` therefore makes
  * `npm pack` copy the dependencies from node_modules, and packing fails unless those are the locked ones.
  * unused-files.ts lists the files of the dependencies that are left out.
  *
- *     node packaging/build.mjs pack | packed | copy | verifier | replicate | audit-page | explorer-page
+ *     node packaging/build.mjs pack | copy | verifier | replicate | audit-page | explorer-page
  *     node packaging/build.mjs installed FOLDER
  *
- * - `pack` runs before `npm pack`, and `packed` after it.
+ * - `pack` runs at the end of `npm pack`. npm cannot be told to pack another folder, so this step
+ *   replaces npm's archive of the clone with that of the staging folder.
  * - `verifier` and `replicate` run before anwansi-verify/ and anwansi-replicate/ are packed.
  * - `copy` builds the package for `npm install git+URL`, which packs a clone inside npm's cache.
  *   Anywhere else, it only repairs the link to the project's Node.
@@ -23,21 +24,21 @@ import {
   cpSync,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readFileSync,
   realpathSync,
-  renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { createRequire } from 'node:module';
-import { dirname, join, relative } from 'node:path';
+import { tmpdir } from 'node:os';
+import { dirname, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const at = (path) => join(root, path);
-/** Where the repository's package.json is kept while the package's version replaces it. */
-const kept = at('package.json.kept');
+const readJson = (path) => JSON.parse(readFileSync(at(path), 'utf8'));
 
 /** The path in the package that corresponds to a source path. */
 const packaged = (path) =>
@@ -46,6 +47,7 @@ const packaged = (path) =>
 /** Loaded on demand, because it needs the development dependencies and a Node that runs TypeScript. */
 const bundles = () => import('./bundle.ts').catch(tooOld);
 const unused = () => import('./unused-files.ts').catch(tooOld);
+const staging = () => import('./staging.ts').catch(tooOld);
 const tooOld = (error) => {
   if (error.code !== 'ERR_UNKNOWN_FILE_EXTENSION') throw error;
   stop(
@@ -67,7 +69,7 @@ function typescript() {
   }
 }
 
-const lockedPackages = () => JSON.parse(readFileSync(at('package-lock.json'), 'utf8')).packages;
+const lockedPackages = () => readJson('package-lock.json').packages;
 
 /** Stops if the package in a folder would load other versions than those of the lock file. */
 async function requireLockedVersions(folder, remedy) {
@@ -98,47 +100,51 @@ async function requirePackedFiles(folder) {
   require.resolve('./dist/programs/bank/accounts.csv');
 }
 
-async function build() {
+/** Compiles the clone into `dist`. */
+async function build(dist) {
   const compiler = typescript();
   await requireLockedVersions(root, 'Nothing is packed: run `npm ci` in this directory first.');
-  rmSync(at('dist'), { recursive: true, force: true });
-  const tsc = [compiler, '-p', at('packaging/tsconfig.json')];
+  const tsc = [compiler, '-p', at('packaging/tsconfig.json'), '--outDir', dist];
   execFileSync(process.execPath, tsc, { stdio: 'inherit' });
-  (await import('./data-files.ts').catch(tooOld)).copyDataFiles(root);
-  // Programs are bundled from these sources, so that a clone and a package build the same bytes.
-  cpSync(at('node/definition'), at('dist/definition-sources'), { recursive: true });
-  const { version, imports } = JSON.parse(readFileSync(at('package.json'), 'utf8'));
+  const write = (path, text) => writeFileSync(join(dist, path), text);
+  (await staging()).copyDataFiles(root, dist);
+  const { version, imports } = readJson('package.json');
   // A file resolves `#job-host` by the nearest package.json, which is this one.
   const inner = JSON.stringify({ version, type: 'module', imports }).replaceAll('.ts"', '.js"');
-  writeFileSync(at('dist/package.json'), `${inner}\n`);
-  const worker = JSON.stringify((await bundles()).workerText());
-  writeFileSync(at('dist/worker-source.js'), `export const workerSource = ${worker};\n`);
-  mkdirSync(at('dist/pages'));
-  writeFileSync(at('dist/pages/audit.html'), (await bundles()).auditPageText());
-  writeFileSync(
-    at('dist/pages/explorer.json'),
-    JSON.stringify(await (await bundles()).explorerFiles()),
-  );
-  writeFileSync(at('dist/worker-source.d.ts'), 'export declare const workerSource: string;\n');
+  write('package.json', `${inner}\n`);
+  const { workerText, auditPageText, explorerFiles } = await bundles();
+  write('worker-source.js', `export const workerSource = ${JSON.stringify(workerText())};\n`);
+  write('worker-source.d.ts', 'export declare const workerSource: string;\n');
+  mkdirSync(join(dist, 'pages'));
+  write('pages/audit.html', auditPageText());
+  write('pages/explorer.json', JSON.stringify(await explorerFiles()));
 }
 
-async function pack() {
-  // An interrupted run may have left the package's manifest in place.
-  restoreManifest();
-  await build();
-  (await unused()).writeIgnoreFiles(lockedPackages(), root);
-  const manifest = JSON.parse(readFileSync(at('package.json'), 'utf8'));
+/** Turns a disposable copy of the clone, with its dist/ already built, into the package. */
+async function finishPackage(folder) {
+  for (const path of (await unused()).unusedFiles(lockedPackages(), folder)) rmSync(path);
+  const { imports: _, scripts: __, ...manifest } = readJson('package.json');
   const exports = Object.entries(manifest.exports).map(([name, path]) => [name, packaged(path)]);
   // The web worker as a string, so that users need not configure their bundler for it.
   exports.push(['./browser/worker-source', './dist/worker-source.js']);
-  renameSync(at('package.json'), kept);
-  const { prepare: _, ...scripts } = manifest.scripts;
-  const packed = { ...manifest, imports: undefined, exports: Object.fromEntries(exports), scripts };
-  writeFileSync(at('package.json'), `${JSON.stringify(packed, null, 2)}\n`);
+  const packed = { ...manifest, exports: Object.fromEntries(exports) };
+  writeFileSync(join(folder, 'package.json'), `${JSON.stringify(packed, null, 2)}\n`);
 }
 
-function restoreManifest() {
-  if (existsSync(kept)) renameSync(kept, at('package.json'));
+async function pack() {
+  const { INIT_CWD, npm_execpath, npm_config_pack_destination, npm_config_dry_run } = process.env;
+  const { name, version, files } = readJson('package.json');
+  const destination = resolve(INIT_CWD, npm_config_pack_destination ?? '.');
+  // The archive of the clone has no compiled files, so it must not remain if a later step fails.
+  if (npm_config_dry_run !== 'true') rmSync(join(destination, `${name}-${version}.tgz`));
+  const stage = mkdtempSync(join(tmpdir(), 'anwansi-stage-'));
+  process.on('exit', () => rmSync(stage, { recursive: true, force: true }));
+  process.on('SIGINT', () => process.exit(130));
+  await build(join(stage, 'dist'));
+  (await staging()).copyPackedFiles(root, stage, files, lockedPackages());
+  await finishPackage(stage);
+  const npm = [npm_execpath, 'pack', stage, '--pack-destination', destination];
+  execFileSync(process.execPath, npm, { cwd: stage, stdio: ['ignore', 'ignore', 'inherit'] });
 }
 
 /** npm 10 links `node` to the build for another architecture, and then removes the build and the link. */
@@ -152,13 +158,6 @@ function linkNode() {
 switch (process.argv[2]) {
   case 'pack':
     await pack();
-    break;
-  case 'packed':
-    restoreManifest();
-    // Remove the compiled files, which would become stale when the sources change.
-    rmSync(at('dist'), { recursive: true, force: true });
-    // Users also run this step after an interruption, with any Node. Leftover ignore files are harmless.
-    if (process.features.typescript) (await unused()).removeIgnoreFiles(lockedPackages(), root);
     break;
   case 'installed':
     await requireLockedVersions(process.argv[3], 'Install the package that this clone builds.');
@@ -193,7 +192,9 @@ switch (process.argv[2]) {
         'npm cannot install a repository that it has to build for all projects. Make the package, ' +
           'and install that: npm pack --allow-git=all git+URL && npm install -g ./anwansi-*.tgz',
       );
-    await pack();
+    // npm deletes this clone after packing it, so the clone itself is the staging folder.
+    await build(at('dist'));
+    await finishPackage(root);
     break;
   }
 }

@@ -1,12 +1,13 @@
-// Goal: `npm ci` hides warnings but not errors, and `npm pack` omits only the unused files of
-// dependencies, without changing any file in node_modules.
-// Method: run npm offline in tiny projects. `build.mjs installed` checks the real package.
+// Goal: `npm ci` hides warnings but not errors, and the staging folder of the package gets the listed
+// files and the bundled dependencies, of which only unused files are omitted.
+// Method: use tiny projects, and run npm offline. `build.mjs installed` checks the real package.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { removeIgnoreFiles, unusedFiles, writeIgnoreFiles } from '../../packaging/unused-files.ts';
+import { copyPackedFiles } from '../../packaging/staging.ts';
+import { unusedFiles } from '../../packaging/unused-files.ts';
 
 function project(files: Record<string, string>): string {
   const root = mkdtempSync(join(tmpdir(), 'anwansi-npm-'));
@@ -37,47 +38,35 @@ test('npm ci shows errors, and warnings only on request', () => {
   expect(npm(root, 'ci')).toMatchObject({ status: 1, stderr: expect.stringContaining('EUSAGE') });
 });
 
-test('npm pack omits the unused files of a dependency, and node_modules is restored', () => {
+test('the staging folder gets what is packed, and its unused files are found', () => {
   const inAddon = (path: string): string => `node_modules/addon/${path}`;
   const needed = [
     'dist/src/index.d.ts',
     'dist/src/index.js',
     'modules/es.map.js',
+    'node_modules/nested/index.js',
     'prebuilds/android-arm/LICENSE',
     'prebuilds/linux-x64-musl/addon.node',
     'prebuilds/win32-x64/addon.node',
   ].map(inAddon);
   const unused = [
     'dist/src/index.js.map',
+    'index.js.map',
     'prebuilds/android-arm/addon.node',
     'prebuilds/linux-x64-musl/addon.bare',
     'src/index.ts',
   ].map(inAddon);
-  const root = project({
-    ...Object.fromEntries([...needed, ...unused].map((path) => [path, ''])),
-    [inAddon('modules/.npmignore')]: '# Came with the dependency.\n',
-    [inAddon('package.json')]: '{"name":"addon","version":"1.0.0"}',
-    'package.json': JSON.stringify({
-      name: 'app',
-      version: '1.0.0',
-      dependencies: { addon: '1.0.0' },
-      bundleDependencies: ['addon'],
-    }),
-  });
-  const lock = { 'node_modules/addon': { inBundle: true } };
-  const paths = [...needed, ...unused].flatMap((path) => [path, join(path, '../.npmignore')]);
-  const listing = () => paths.filter((path) => existsSync(join(root, path)));
-  const before = listing();
+  const listed = ['LICENSE', 'README.md', 'docs/start/a.md', 'spec/a.md'];
+  const others = ['dist/stale.js', 'spec/a.py', 'node_modules/tool/index.js.map'];
+  const packed = [...listed, ...needed, ...unused];
+  const root = project(Object.fromEntries([...packed, ...others].map((path) => [path, ''])));
+  const lock = {
+    'node_modules/addon': { inBundle: true },
+    'node_modules/addon/node_modules/nested': { inBundle: true },
+    'node_modules/tool': {},
+  };
+  const stage = project({});
+  copyPackedFiles(root, stage, ['dist', 'docs', 'spec/*.md'], lock);
+  expect(globSync('**/{*.*,LICENSE}', { cwd: stage }).sort()).toEqual(packed.sort());
   expect(unusedFiles(lock, root).sort()).toEqual(unused.map((path) => join(root, path)));
-  expect(unusedFiles({ 'node_modules/addon': {} }, root)).toEqual([]);
-
-  // The first call stands for an interrupted run.
-  writeIgnoreFiles(lock, root);
-  writeIgnoreFiles(lock, root);
-  const { stdout } = npm(root, 'pack --dry-run --json');
-  expect([...needed, ...unused].filter((path) => stdout.includes(`"${path}"`))).toEqual(needed);
-  expect(stdout).not.toContain('.npmignore');
-  expect(listing()).not.toEqual(before);
-  removeIgnoreFiles(lock, root);
-  expect(listing()).toEqual(before);
 });
