@@ -1,4 +1,5 @@
 /** Makes untrusted text safe to print: no control characters, limited length. */
+import { distance as editDistance } from 'fastest-levenshtein';
 import { tryOrNull } from '../../protocol/errors.ts';
 
 /** Removes line breaks, escape sequences and bidirectional marks, and truncates to `lengthMax`. */
@@ -44,20 +45,6 @@ export function awaitedQuorum(heard: number, needed: number, missing: readonly n
     `a quorum: ${heard} validators were recently active, ${needed} are needed, missing ` +
     `${seatsText(missing)}; it resumes automatically once enough are back`
   );
-}
-
-/** The edit distance of `a` and `b`. */
-export function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const change = row[j - 1]! + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(change, row[j]! + 1, next[j - 1]! + 1));
-    }
-    row = next;
-  }
-  return row[b.length]!;
 }
 
 /** The most similar word, or null if none is similar. */

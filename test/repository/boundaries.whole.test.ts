@@ -58,6 +58,7 @@ test('an indirect import is found, even if it is dynamic or unused', async () =>
   const contents = await contentsOf(sandbox.builds.map((one) => ({ ...one, plugins: [plant] })));
   expect(violations(sandbox, contents)).toEqual([
     'node/sandbox/executor/trap-place.ts imports node/client/base64.ts',
+    'uses @scure/base',
     'uses fzstd',
   ]);
 });

@@ -32,7 +32,8 @@ const notForVerifying = within('protocol/', 'collections replica snapshot');
 
 const verifier = [...protocol, ...within('node/', 'verifier engines program sandbox base')];
 const readerPackages = [
-  ...['@exodus/bytes', 'crc-32', 'fflate', 'fzstd', 'xxhash-wasm', 'sqlite3-parser'],
+  ...['@exodus/bytes', 'crc-32', 'fflate', 'fzstd', 'xxhash-wasm'],
+  ...['sqlite3-parser', 'fastest-levenshtein'],
   ...['hyparquet', 'hyparquet-compressors', 'hyparquet-writer', 'hysnappy'],
   ...['fast-xml-parser', 'fast-xml-builder', '@nodable/entities', 'anynum', 'is-unsafe'],
   ...['path-expression-matcher', 'strnum', 'xml-naming'],
@@ -132,6 +133,7 @@ export const boundaries = {
         'sodium-native',
         'commander',
         'env-paths',
+        'fastest-levenshtein',
         'pino',
         'smol-toml',
       ],

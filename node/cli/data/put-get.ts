@@ -1,8 +1,7 @@
 /** The commands `data put` and `data get`: files on a node, by content id. */
 
-import { randomUUID } from 'node:crypto';
-import { createReadStream, createWriteStream } from 'node:fs';
-import { rename, rm, stat } from 'node:fs/promises';
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { formatCid } from '../../../protocol/merkle/blob.ts';
 import { type Cid, parseCid } from '../../../protocol/merkle/cid.ts';
@@ -13,7 +12,8 @@ import { transportOf } from '../../client/http/transport.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
-import { checkTarget, unwritable } from '../frame/write-files.ts';
+import { streamToTarget } from '../frame/files.ts';
+import { checkTarget } from '../frame/write-files.ts';
 
 export const dataPut = defineCommand({
   name: 'data put',
@@ -110,15 +110,8 @@ export const dataGet = defineCommand({
 });
 
 /** Downloads a blob to a temporary file, and renames the file once the blob is verified. */
-async function getFile(
-  client: Client,
-  cid: Cid,
-  out: string,
-  { signal, onExit }: Context,
-): Promise<number> {
-  const draft = `${out}.${randomUUID().slice(0, 8)}.part`;
-  const remove = (): Promise<void> => rm(draft, { force: true });
-  onExit(remove);
+async function getFile(client: Client, cid: Cid, out: string, context: Context): Promise<number> {
+  const { signal } = context;
   let bytes = 0;
   const counted = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const piece of client.getBlob(cid, { signal })) {
@@ -126,16 +119,7 @@ async function getFile(
       yield piece;
     }
   };
-  try {
-    await pipeline(counted, createWriteStream(draft, { flags: 'wx' }), { signal });
-    await rename(draft, out);
-  } catch (error) {
-    await remove();
-    // A system error such as ENOSPC is about the file, not the node.
-    if (error instanceof Error && 'syscall' in error)
-      throw unwritable(out, systemReason(error), error);
-    throw error;
-  }
+  await streamToTarget(out, context, (file) => pipeline(counted, file, { signal }));
   return bytes;
 }
 

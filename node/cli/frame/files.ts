@@ -1,13 +1,17 @@
 /** Resolves the files on a command line: sources, which are read, and targets, which are written. */
+import { randomUUID } from 'node:crypto';
 import { constants, createReadStream, createWriteStream, openSync } from 'node:fs';
-import { readlink, realpath, stat } from 'node:fs/promises';
+import { readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
+import type { Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { isatty, ReadStream } from 'node:tty';
+import { systemReason } from '../../base/system-error.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
 import type { Context } from './context.ts';
 import { CliError, exitCodes, usageError } from './error.ts';
+import { unwritable } from './write-files.ts';
 
 /** The name of standard input on the command line. */
 export const standardInput = '-';
@@ -84,6 +88,28 @@ function bounded(what: string) {
       yield piece;
     }
   };
+}
+
+/**
+ * Streams into a temporary file, which replaces the target only once `write` has succeeded.
+ * @throws CliError OUTPUT_UNWRITABLE; what `write` throws
+ */
+export async function streamToTarget(
+  target: string,
+  { onExit }: Context,
+  write: (file: Writable) => Promise<void>,
+): Promise<void> {
+  const draft = `${target}.${randomUUID().slice(0, 8)}.part`;
+  onExit(() => rm(draft, { force: true }));
+  try {
+    await write(createWriteStream(draft, { flags: 'wx' }));
+    await rename(draft, target);
+  } catch (error) {
+    // A system error such as ENOSPC is about the file, not about the source.
+    if (error instanceof Error && 'syscall' in error)
+      throw unwritable(target, systemReason(error), error);
+    throw error;
+  }
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The command `explain`: describes an error code or a status code. */
+
+import { distance as editDistance } from 'fastest-levenshtein';
 import { type CodeEntry, codeCatalogue, codeEntry } from '../../base/codes.ts';
-import { editDistance } from '../../base/text.ts';
 import { defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { table } from '../frame/output.ts';

@@ -1,13 +1,9 @@
 /** The read-only `table` commands. */
 
-import { createWriteStream } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { hex } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
-import { systemCode, systemReason } from '../../base/system-error.ts';
 import type { ManyRows } from '../../client/tables/read/many-rows.ts';
 import { howMany, otherRowsWarnings, versionText } from '../../client/tables/text.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
@@ -21,8 +17,9 @@ import {
 import { latestList } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { streamToTarget } from '../frame/files.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
-import { checkTarget, unwritable, writeTarget } from '../frame/write-files.ts';
+import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { outputOptions } from '../job/sql-output.ts';
 import { archivedVersion, parseAt, versionOptions } from './archive.ts';
 import { tableAudit } from './audit.ts';
@@ -179,21 +176,15 @@ async function writeRows(
   open: OpenRows,
   { version, root, count, blockTimeMs, staleWarning }: ExportedVersion,
 ): Promise<void> {
-  const { output, signal, onExit } = context;
+  const { output, signal } = context;
   if (out !== '-') {
     let digest = '';
     const rows: OpenRows = isExact ? open : () => hashingRows(open(), (end) => (digest = end));
-    const part = `${out}.${crypto.randomUUID().slice(0, 8)}.part`;
-    onExit(() => rm(part, { force: true }));
-    try {
-      const file = createWriteStream(part, { flags: 'wx' });
-      if (compressor === undefined) await pipeline(encode(rows), file, { signal });
-      else await pipeline(encode(rows), compressor(), file, { signal });
-      await rename(part, out);
-    } catch (error) {
-      if (signal.aborted || error instanceof ProtocolError || !systemCode(error)) throw error;
-      throw unwritable(out, systemReason(error), error as Error);
-    }
+    await streamToTarget(out, context, (file) =>
+      compressor === undefined
+        ? pipeline(encode(rows), file, { signal })
+        : pipeline(encode(rows), compressor(), file, { signal }),
+    );
     if (!isExact) await reportRestorable(context, out, digest);
   } else
     for await (const part of output.json ? open() : jsonLinesOf(open())) {
