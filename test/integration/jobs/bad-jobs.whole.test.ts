@@ -1,10 +1,13 @@
 // Goal: for any bad submission, the command line says what is wrong, why, and what to do. It exits with
 // the right code and no stack trace, and the network still runs the next job.
+// The quoted fuel equals the fuel on the receipt and the fuel paid for, and one unit less fails the job.
 // Method: submit hostile programs, inputs and options concurrently to one network of four real hosts,
-// then a good job. Verify the receipts of the failed jobs.
+// then a good job. Verify the receipts of the failed jobs. Run a program with uniform items at its limit.
 import { mkdirSync, readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { jobResult, jobShow, jobWatch } from '../../../node/cli/job/job.ts';
+import { quote } from '../../../node/cli/job/quote.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
@@ -13,6 +16,7 @@ import { itemBytesMax } from '../../../protocol/params.ts';
 import { harmlessProgram, programs } from '../../fixtures/programs/hostile.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { writeOtherTrust } from '../../support/cli/other-trust.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
 /** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
@@ -43,7 +47,8 @@ afterAll(async () => {
 
 /** Runs a command line in the test directory. `run` uses the shared network. */
 function here(words: string[]) {
-  return runWords([runOn(async () => shared), verify], words, { directory: place.directory });
+  const commands = [runOn(async () => shared), quote, verify, jobShow, jobWatch, jobResult];
+  return runWords(commands, words, { directory: place.directory });
 }
 
 type Row = readonly [what: string, words: string[], code: string, exitCode: number, says: string];
@@ -177,7 +182,7 @@ test('a failed job has a receipt, which verifies as failed', async () => {
   expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
 });
 
-test('an endless job and an unrenderable job each report why they have no result', async () => {
+test('an endless, a recursive and an unrenderable job each report why they have no result', async () => {
   const [endless, unrenderable] = await Promise.all(
     [
       ['an endless item', 'JOB_ITEM_FAILED'] as const,
@@ -186,6 +191,9 @@ test('an endless job and an unrenderable job each report why they have no result
   );
   const failure = { class: 'out-of-fuel', subtask: 0, item: 0 };
   expect(endless!.document.data).toMatchObject({ state: 'failed', result: null, failure });
+  const deep = (await ended('endless recursion', 'JOB_ITEM_FAILED')).document;
+  expect(deep.errors[0].hint).toContain('The call depth limit is fixed');
+  expect(deep.data.failure).toMatchObject({ class: 'too-deep', item: 0 });
   expect(unrenderable!.document.data).toMatchObject({ state: 'settled', result: null });
   const receipt = unrenderable!.document.data.receipt.file;
   const { exitCode, out } = await here(['verify', receipt, '--trust', 'dev']);
@@ -234,4 +242,94 @@ test('the network still runs jobs after all the bad ones', async () => {
     .toBe(true);
   const receipts = readdirSync(place.directory).filter((name) => name.endsWith('.receipt'));
   expect(receipts.sort().join()).toMatch(/harmless-.*primes-[0-9a-f]{8}\.receipt/);
+});
+
+const alike = ['montecarlo', '--params', '{"points":4194304,"seed":1}'];
+const there = (line: string) => here([...line.split(' '), '--api', shared.url]);
+const run = (...words: string[]) => here(['run', ...words, '--json']);
+
+test('the quoted fuel matches the receipt and the payment', async () => {
+  const quoted = (await here(['quote', ...alike, '--seats', '4', '--json'])).document.data;
+  const { document, err } = await run(...alike, '-v');
+  expect(document.success, err).toBe(true);
+  const { fuel, work } = document.data;
+  expect(BigInt(fuel.mapFuel)).toBe(BigInt(quoted.job.fuel) + BigInt(quoted.job.combines));
+  expect(fuel.limits).toEqual(quoted.job.limits);
+  expect(fuel.escrow).toBe(quoted.quotes[0].escrow);
+  // Each lane has two seats, both of which are paid. Each lane rounds down.
+  expect(work.lanes).toBe(2);
+  const lane = BigInt(quoted.job.fuel) / 2n / 1_000_000n;
+  expect(fuel.paid).toBe(String(2n * 2n * lane));
+  expect(Number(quoted.quotes[0].price) - Number(fuel.paid)).toBeLessThanOrEqual(2);
+  expect(err).toContain(`paid: ${fuel.total} tokens (${fuel.paid} for all executions, 1 as`);
+  const shown = await here(['verify', document.data.receipt.file, '--trust', 'dev', '-v']);
+  expect(shown.err).toContain(String(BigInt(fuel.mapFuel) / 2n));
+});
+
+test('exactly enough fuel settles; one unit less fails the job, and its receipt verifies as failed', async () => {
+  const quoted = (await here(['quote', ...alike, '--seats', '4', '--json'])).document.data;
+  const most = BigInt(quoted.job.measured.most);
+  const [enough, less, refused] = await Promise.all([
+    run(...alike, '--fuel', String(most)),
+    run(...alike, '--fuel', String(most - 1n), '--unchecked'),
+    run(...alike, '--fuel', String(most - 1n)),
+  ]);
+  expect(enough!.exitCode, enough!.err).toBe(0);
+  expect(enough!.document.data).toMatchObject({ state: 'settled', failure: null });
+  expect(less!.exitCode).toBe(8);
+  const { data, errors, warnings } = less!.document;
+  expect(data).toMatchObject({
+    state: 'failed',
+    result: null,
+    failure: { class: 'out-of-fuel', subtask: 0, item: 0 },
+  });
+  expect(errors[0]).toMatchObject({ code: 'JOB_ITEM_FAILED' });
+  expect(errors[0].message).toContain(
+    'out-of-fuel in item 0 of the job, counted from 0, in subtask 0',
+  );
+  expect(errors[0].hint).toMatch(/--fuel 436M/);
+  expect(warnings[0]).toMatch(/item 0 used up .* the job will fail/);
+  expect(refused!.exitCode).toBe(8);
+  expect(refused!.document.data).toMatchObject({ job: null, state: 'refused' });
+  expect(refused!.document.errors).toMatchObject([{ code: 'ITEM_FAILED' }]);
+  expect(refused!.document.errors[0].hint).toMatch(/--fuel 436M/);
+  // Both lanes fail at their first item, and each of those items counts its full fuel limit.
+  expect(BigInt(data.fuel.mapFuel)).toBeGreaterThanOrEqual(2n * (most - 1n));
+  const { exitCode, out } = await here(['verify', data.receipt.file, '--trust', 'dev']);
+  expect(exitCode).toBe(0);
+  expect(out).toContain('out-of-fuel in item 0 of the job, counted from 0, in subtask 0');
+  expect(out.trimEnd().split('\n').at(-1)).toBe(`VERIFIED: failed job ${data.job}`);
+});
+
+test('through a node, a job that ran out of fuel is shown with its item and the remedy', async () => {
+  const count = 'run primes --params {"from":0,"to":1000000} --detach --json';
+  const [settled, detached] = await Promise.all([
+    there(count),
+    there(`${count} --fuel 100k --unchecked`),
+  ]);
+  expect(settled.document.warnings).toEqual([]);
+  expect(detached.document.warnings[0]).toContain('item 0 used up 100k');
+  const [good, failed] = [settled, detached].map(({ document }) => document.data.job);
+  expect((await there(`job watch ${good}`)).exitCode).toBe(0);
+  expect((await there(`job watch ${failed}`)).exitCode).toBe(8);
+  const { out, err } = await there(`job show ${failed}`);
+  expect(out, err).toMatch(/^fuel +200k units in one execution of all items and folds$/m);
+  expect(out).toMatch(
+    /^failed +the job failed: out-of-fuel in item 0 of the job, counted from 0, in subtask 0: .* 100k /m,
+  );
+  expect(out).toMatch(/^remedy .*--fuel 1\.6M/m);
+  const { data } = (await there(`job show ${failed} --json`)).document;
+  expect(data).toMatchObject({ fuelItem: '100000', mapFuel: '200000', state: 'failed' });
+  expect(data.failure).toMatchObject({ class: 'out-of-fuel', subtask: 0, item: 0 });
+  expect((await there(`job show ${good} --json`)).document.data.failure).toBeNull();
+  await writeOtherTrust(place.directory, shared.url);
+  expect((await there(`job show ${failed} --trust other.json`)).err).toContain(
+    'AUDIT_OTHER_NETWORK',
+  );
+  const result = await there(`job result ${failed}`);
+  expect([result.exitCode, result.err]).toEqual([8, expect.stringContaining('--fuel 1.6M')]);
+  const paid = (await there(`job result ${good} --json`)).document.data.fuel;
+  // Two lanes of two seats each; each lane rounds down.
+  expect(BigInt(paid.paid)).toBeLessThanOrEqual((2n * BigInt(paid.mapFuel)) / 1_000_000n);
+  expect(BigInt(paid.paid)).toBeGreaterThan((2n * BigInt(paid.mapFuel)) / 1_000_000n - 4n);
 });

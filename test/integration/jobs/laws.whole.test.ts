@@ -1,20 +1,24 @@
 // Goal: a program that breaks the laws is refused before it costs anything. If it is submitted anyway,
 // its seats refuse it with a specific error. A fault that no check finds does no harm.
-// Method: call `run` as a user would, on one network of four real hosts. Corrupt the cached law reports
-// between runs.
+// A program that depends on order settles only if each item is its own subtask.
+// Method: call `run` as a user would, on four real hosts, and on four that skip the law checks. Corrupt the
+// cached law reports between runs. Run the fold plans of four seats in the sandbox.
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { nameBlob } from '../../../node/base/name-blob.ts';
 import { runOn } from '../../../node/cli/job/run.ts';
+import { verify } from '../../../node/cli/verify/verify.ts';
 import { readLawReport } from '../../../node/client/preflight/laws/report.ts';
+import { foldPlan, noiseSeed } from '../../../protocol/algebra/execution-order.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { eightByteProgram } from '../../fixtures/programs/lawless.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { openSandbox } from '../../support/execution/sandbox.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
@@ -28,6 +32,7 @@ const files = {
   first: eightByteProgram('first'),
   'rare-fault': eightByteProgram('sum but for one'),
 } as const;
+const sandbox = openSandbox();
 let shared: TestNetwork;
 
 beforeAll(async () => {
@@ -104,15 +109,48 @@ describe('a program that breaks the laws', () => {
   test('settles on single-item subtasks if both the submitter and the seats skip the checks', async () => {
     const nonce = sha256(utf8('laws.test, unchecked'));
     const network = await startTestNetwork({ nonce, parameters, unchecked: true });
-    try {
-      for (let time = 0; time < 2; time++) {
-        const words = ['run', './averages.wasm', '--input', 'numbers', '--unchecked', '--json'];
-        const world = { directory: place.directory };
-        const { exitCode, err } = await runWords([runOn(async () => network)], words, world);
-        expect(exitCode, err).toBe(0);
-      }
-    } finally {
-      await network.stop();
+    onTestFinished(network.stop);
+    const numbers = Float64Array.from({ length: 64 }, (_, index) => index + 1);
+    writeFileSync(join(place.directory, 'many'), new Uint8Array(numbers.buffer));
+    const world = { directory: place.directory, environment: { ANWANSI_DATA_DIR: data } };
+    const command = (line: string) =>
+      runWords([runOn(async () => network), verify], line.split(' '), world);
+    for (let time = 0; time < 2; time++) {
+      const { exitCode, err } = await command(
+        'run ./averages.wasm --input numbers --unchecked --json',
+      );
+      expect(exitCode, err).toBe(0);
     }
+    const first = 'run ./first.wasm --input many --receipt a.receipt';
+    const { exitCode, err } = await command(`${first} --unchecked --out result -v`);
+    expect(exitCode, err).toBe(0);
+    expect(err).toContain('laws not checked (--unchecked)');
+    expect(err).not.toContain('dissenting');
+    const result = readFileSync(join(place.directory, 'result'));
+    expect(result.readDoubleLE()).toBe(1);
+    const verified = await command('verify a.receipt --trust dev --json');
+    expect(verified.exitCode, verified.err).toBe(0);
+    expect(verified.document.success).toBe(true);
+    // Without --unchecked, the job is refused.
+    const looked = await command(first);
+    expect([looked.exitCode, looked.err]).toEqual([4, expect.stringContaining('LAW_COMMUTATIVE')]);
   });
+});
+
+test('seats get different results only if several items share a subtask', async () => {
+  const items = Array.from({ length: 64 }, (_, index) => `item ${index}`.padEnd(8));
+  const beacon = sha256(utf8('a beacon'));
+  const values = async (some: readonly string[]): Promise<number> => {
+    const seen = new Set<string>();
+    for (const seat of [0, 1, 2, 3]) {
+      const seed = noiseSeed({ beacon, job: beacon, subtask: 0, wave: 0, seat });
+      const plan = [...foldPlan(seed, some.length)];
+      const outcome = await sandbox.run(eightByteProgram('first'), some, { plan });
+      if (outcome.kind !== 'done') throw new Error(outcome.reason);
+      seen.add(Buffer.from(outcome.value!).toString());
+    }
+    return seen.size;
+  };
+  expect(await values(items)).toBeGreaterThan(1);
+  expect(await values(items.slice(0, 1))).toBe(1);
 });

@@ -2,6 +2,7 @@
 // not reported as verified.
 // Method: run the commands as a user would, on one network of four real nodes.
 
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runOn } from '../../../node/cli/job/run.ts';
@@ -9,16 +10,19 @@ import { verify } from '../../../node/cli/verify/verify.ts';
 import { jobView } from '../../../node/validator/api/job-view.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
+import { endlessAbove } from '../../fixtures/programs/hostile.ts';
 import { newPlace } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
+/** Long windows avoid a second wave on a busy computer, and close early once all seats respond. */
+const parameters = { commitWindowMs: 30_000, revealWindowMs: 20_000 };
 const place = newPlace();
 let shared: TestNetwork;
 
 beforeAll(async () => {
-  shared = await startTestNetwork({ rules: 2, nonce: sha256(utf8('rules 2')) });
+  shared = await startTestNetwork({ rules: 2, parameters, nonce: sha256(utf8('rules 2')) });
 });
 
 afterAll(async () => {
@@ -72,4 +76,51 @@ test.each([
     perLane,
     condition: 'more than 1 of 4 collude',
   });
+});
+
+type SeatWord = { readonly wave: number; readonly verdict: string };
+
+test('an endless combine is reported promptly in a subtask, lane or final fold', async () => {
+  // The fold's limit would last for minutes, so it is the combine limit that stops the job.
+  const most = ['--fuel', '1M', '--fuel-combine', '1M', '--fuel-fold', '1.09T', '--unchecked'];
+  const ended = async (longest: number, ...more: string[]) => {
+    const file = join(place.directory, `above-${longest}.wasm`);
+    writeFileSync(file, endlessAbove(longest));
+    return words('run', file, ...most, ...more, '--json');
+  };
+  // With two lanes of two items, the endless combine can occur in a subtask, in a lane or in the
+  // submitter's fold.
+  const [inSubtask, inLane, inResult, never] = await Promise.all([
+    ended(2, '--subtasks', '1'),
+    ended(1),
+    ended(3),
+    ended(4),
+  ]);
+  const failure = { class: 'combine-failed', subtask: 0, item: null };
+  for (const [{ document, exitCode, err }, where] of [
+    [inSubtask, failure],
+    [inLane, { class: 'combine-failed', subtask: null, lane: 0 }],
+  ] as const) {
+    expect(exitCode, err).toBe(8);
+    expect(document.data).toMatchObject({ state: 'failed', result: null, failure: where });
+    // The failure counts as a result: all drawn seats agree, so no second wave is needed.
+    const verdicts = document.data.work.seats.map((seat: SeatWord) => [seat.wave, seat.verdict]);
+    expect(new Set(verdicts.map(String))).toEqual(new Set(['0,agreed']));
+    expect(document.errors[0]).toMatchObject({ code: 'COMBINE_FAILED' });
+    expect(document.errors[0].message).toContain('combine-failed');
+    const receipt = document.data.receipt.file;
+    const { exitCode: verified, out } = await words('verify', receipt, '--trust', 'dev');
+    expect(verified).toBe(0);
+    expect(out.trimEnd().split('\n').at(-1)).toBe(`VERIFIED: failed job ${document.data.job}`);
+  }
+  expect(inResult.exitCode, inResult.err).toBe(8);
+  expect(inResult.document.data).toMatchObject({ state: 'settled', result: null });
+  const [error] = inResult.document.errors;
+  expect(error).toMatchObject({ code: 'RESULT_UNRENDERABLE' });
+  expect(error.message).toContain('a combine used up the limit of 1M units');
+  expect(error.hint).toContain('--fuel-combine (now 1M)');
+  expect(error.hint).not.toContain('--fuel-fold');
+  // The same program returns a result if no sum is too long.
+  expect(never.exitCode, never.err).toBe(0);
+  expect(never.document.data).toMatchObject({ state: 'settled', result: { bytes: 4 } });
 });
