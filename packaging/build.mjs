@@ -97,7 +97,7 @@ async function requirePackedFiles(folder) {
     require(`core-js-pure/stable/${name}`);
   require.resolve('anwansi/programs/primes.wasm');
   require.resolve('./dist/programs/runtime/trie/kernel.wasm');
-  require.resolve('./dist/programs/bank/accounts.csv');
+  require.resolve('./dist/programs/tables/bank/accounts.csv');
 }
 
 /** Compiles the clone into `dist`. */

@@ -5,24 +5,16 @@ import type { LockedPackages } from './locked-versions.ts';
 
 const dataFolders = ['programs', 'python/anwansi', 'spec'];
 
-/**
- * Earlier manuals name this folder, which is now a link. npm packs no links, and Git for Windows may
- * check one out as a text file, so the package gets a copy of the target.
- */
-const bank = { link: 'programs/bank', target: 'programs/tables/bank' } as const;
-
 /** Copies the data that compiled files read at run time into `dist`, under the same relative paths. */
 export function copyDataFiles(root: string, dist: string): void {
   const at = (path: string): string => join(root, path);
   const filter = (path: string): boolean =>
     !path.endsWith('__pycache__') &&
-    path !== at(bank.link) &&
     path !== at('programs/runtime/python/pins.ts') &&
     !(path.startsWith(at('programs')) && basename(path) === 'build.ts');
   const copy = (from: string, to: string): void =>
     cpSync(at(from), join(dist, to), { recursive: true, dereference: true, filter });
   for (const folder of dataFolders) copy(folder, folder);
-  copy(bank.target, bank.link);
   // Programs are bundled from these sources, so that a clone and a package build the same bytes.
   copy('node/definition', 'definition-sources');
 }
