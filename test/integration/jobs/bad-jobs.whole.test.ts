@@ -309,7 +309,8 @@ test('through a node, a job that ran out of fuel is shown with its item and the 
   ]);
   expect(settled.document.warnings).toEqual([]);
   expect(detached.document.warnings[0]).toContain('item 0 used up 100k');
-  const [good, failed] = [settled, detached].map(({ document }) => document.data.job);
+  const good = settled.document.data.job;
+  const failed = detached.document.data.job;
   expect((await there(`job watch ${good}`)).exitCode).toBe(0);
   expect((await there(`job watch ${failed}`)).exitCode).toBe(8);
   const { out, err } = await there(`job show ${failed}`);

@@ -22,19 +22,15 @@ import { WriteFate } from '../../../node/client/tables/write/fate.ts';
 import { attemptTag, sendWithId } from '../../../node/client/tables/write/ids.ts';
 import { oneBatch } from '../../../node/verifier/tables/batch.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
-import { sameBytes } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import { outcomeLifeMs } from '../../../protocol/ledger/tables/outcome-sweep.ts';
-import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules } from '../../../protocol/versions.ts';
 import { withCallerClock } from '../../support/caller-clock.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
-import { withoutMemory } from '../../support/nodes/client-answers.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
-import { buildTableProgram } from '../../support/tables/transactions.ts';
+import { staleSettings } from '../../support/tables/stale-settings.ts';
 import { until } from '../../support/until.ts';
 
 const hourMs = 3_600_000;
@@ -47,7 +43,6 @@ let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
 let programs: Uint8Array[];
-const stops: (() => Promise<unknown>)[] = [];
 
 const cents = async (key: string) =>
   (await tables.get<{ cents: number }>('bank', key)).value?.cents ?? 0;
@@ -139,23 +134,15 @@ function newPayment() {
   };
 }
 
-/** Starts four nodes, with the table `bank`. */
-async function startBank(rules = defaultRules) {
-  const parameters = { commitWindowMs: 600_000 };
-  const network = await startTestNetwork({ inMemory: true, rules, parameters });
-  stops.push(network.stop);
-  const node = createClient({ url: network.url });
-  const tables = await openTables({ node });
-  await tables.create('bank', { program: programs[0], rows });
-  return { network, node, tables };
-}
-
 beforeAll(async () => {
   programs = [await buildExample('bank'), await otherBank()];
-  ({ network, node, tables } = await startBank());
+  network = await startTestNetwork({ inMemory: true, parameters: { commitWindowMs: 600_000 } });
+  node = createClient({ url: network.url });
+  tables = await openTables({ node });
+  await tables.create('bank', { program: programs[0], rows });
 });
 afterAll(async () => {
-  for (const stop of stops.toReversed()) await stop();
+  await network?.stop();
   vi.restoreAllMocks();
 });
 
@@ -584,18 +571,6 @@ test('every read takes the version as its siblings do', async () => {
   expect(await payment.paid()).toBe(2);
 });
 
-/** A table that has just lost its writers, and a client whose node serves three older proofs of it. */
-async function staleSettings(node: Client) {
-  const tables = await openTables({ node });
-  await tables.create('stock', { writers: 'anybody' });
-  const key = tableKeys.head(tables.address('stock'));
-  const old = new Array(3).fill(await node.stateProof(key));
-  await tables.configure('stock', { writers: [] });
-  const stateProof: Client['stateProof'] = async (asked) =>
-    (sameBytes(asked, key) && old.pop()) || node.stateProof(asked);
-  return { old, deceived: await openTables({ node: { ...withoutMemory(node), stateProof } }) };
-}
-
 test('the ledger refuses to seal old settings', async () => {
   const { deceived } = await staleSettings(node);
   await expect(deceived.configure('stock', { seal: true })).rejects.toMatchObject({
@@ -603,48 +578,6 @@ test('the ledger refuses to seal old settings', async () => {
   });
   const sealed = await tables.configure('stock', { seal: true });
   expect([sealed.writers, sealed.control?.threshold]).toEqual([[], null]);
-});
-
-describe('under rules 5', () => {
-  let node: Client;
-  let tables: TableAccount;
-  beforeAll(async () => {
-    ({ node, tables } = await startBank(5));
-  });
-  afterAll(() => stops.pop()!());
-
-  test('the client does not seal old settings', async () => {
-    const { old, deceived } = await staleSettings(node);
-    const sealed = await deceived.configure('stock', { seal: true });
-    expect([old.length, sealed.writers, sealed.control?.threshold]).toEqual([0, [], null]);
-  });
-
-  test('a long batch with an id is refused before the table is read', async () => {
-    for (const count of [33, 9_000])
-      await expect(
-        tables.apply('unknown', { id: 'long', messages: new Array(count).fill(pay('long')) }),
-      ).rejects.toMatchObject({
-        code: 'TABLE_NOT_SMALL',
-        message: expect.stringContaining('at most 32 messages'),
-        mayBeApplied: false,
-      });
-  });
-
-  test('a batch with an id that has too many bytes for an order is not sent', async () => {
-    const big = { id: 'big', messages: new Array(20).fill(pay('big')) };
-    const { transitions } = await tables.status('bank');
-    for (const _ of [1, 2])
-      expect(await errorOf(tables.apply('bank', big))).toEqual(['TABLE_NOT_SMALL', false]);
-    expect((await tables.status('bank')).transitions).toBe(transitions);
-  });
-
-  test('an error names the template to use instead of transact', async () => {
-    const program = await buildTableProgram('export function transact() {}');
-    await expect(tables.create('new', { program })).rejects.toMatchObject({
-      code: 'TABLE_TRANSACT_UNSUPPORTED',
-      message: expect.stringContaining('--template step'),
-    });
-  });
 });
 
 // These come last, because chain time cannot go back.

@@ -29,6 +29,8 @@ import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { type Document, deviations } from '../../support/nodes/api.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
+import { staleSettings } from '../../support/tables/stale-settings.ts';
+import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
 
 const directory = temporaryFolder('orders');
@@ -347,4 +349,40 @@ test('the error for a lost version says why it was not kept for a day', async ()
   expect(await errorAt(1)).toContain('instead of a day');
   expect(await errorAt(version)).not.toContain('instead of a day');
   expect((await command('status', bank)).out).toMatch(/history .* instead of a day/);
+});
+
+test('the client does not seal old settings', async () => {
+  const { old, deceived } = await staleSettings(node);
+  const sealed = await deceived.configure('stock', { seal: true });
+  expect([old.length, sealed.writers, sealed.control?.threshold]).toEqual([0, [], null]);
+});
+
+test('a long batch with an id is refused before the table is read', async () => {
+  for (const count of [33, 9_000])
+    await expect(
+      tables.apply('unknown', { id: 'long', messages: new Array(count).fill(pay('long')) }),
+    ).rejects.toMatchObject({
+      code: 'TABLE_NOT_SMALL',
+      message: expect.stringContaining('at most 32 messages'),
+      mayBeApplied: false,
+    });
+});
+
+test('a batch with an id that has too many bytes for an order is not sent', async () => {
+  const big = { id: 'big', messages: fanOut('big') };
+  const { transitions } = await tables.status('bank');
+  for (const _ of [1, 2])
+    await expect(tables.apply('bank', big)).rejects.toMatchObject({
+      code: 'TABLE_NOT_SMALL',
+      mayBeApplied: false,
+    });
+  expect((await tables.status('bank')).transitions).toBe(transitions);
+});
+
+test('an error names the template to use instead of transact', async () => {
+  const program = await buildTableProgram('export function transact() {}');
+  await expect(tables.create('new', { program })).rejects.toMatchObject({
+    code: 'TABLE_TRANSACT_UNSUPPORTED',
+    message: expect.stringContaining('--template step'),
+  });
 });
