@@ -34,21 +34,14 @@ test('each row of the code map names files of its folder', () => {
   expect(named.filter((path) => !existsSync(join(root, path)))).toEqual([]);
 });
 
-/** A pointer page only says, in a few words, where its subject has moved. */
-function isPointer(path: string): boolean {
-  const page = readFileSync(join(root, path), 'utf8');
-  return page.includes('](') && page.split(/\s+/).length <= 60;
-}
-
-test('the index of the manual links to every page but the pointer pages', () => {
+test('the index of the manual links to every page', () => {
   const index = readFileSync(join(root, 'docs/README.md'), 'utf8');
   const pages = projectFiles('docs/*.md', 'docs/*/*.md')
-    .filter((path) => path !== 'docs/README.md' && !isPointer(path))
+    .filter((path) => path !== 'docs/README.md')
     .filter((path) => !path.startsWith('docs/decisions/'))
     .map((path) => relative('docs', path));
   expect(pages).toContain('guides/sql.md');
   expect(pages).toContain('compatibility.md');
-  expect(pages).not.toContain('fleets.md');
   expect(pages.filter((page) => !index.includes(`](${page})`))).toEqual([]);
 });
 
