@@ -1,4 +1,4 @@
-/** Entry point of `anwansi`: the protocol core. To audit receipts, you need only `anwansi/verify`. */
+/** Entry point of `anwansi`: keys, hashes and content ids. It also exports the parts of a node, which applications do not need. */
 
 export type { Contracts, JobEnd, JobTerms, Settlement } from '../contracts-sim/contracts.ts';
 export { offerSeat } from './account/seat.ts';

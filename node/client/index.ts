@@ -38,6 +38,7 @@ export type { FiledExecutor } from '../sandbox/executor/thread.ts';
 export { VerifyError } from '../verifier/error.ts';
 export type { Dependency, Fact, ReportFinding } from '../verifier/evidence.ts';
 export { type FileKind, fileKindOf } from '../verifier/kinds.ts';
+export type { CommonReport } from '../verifier/report.ts';
 export type { Requirements, VerifyCondition } from '../verifier/request.ts';
 export type { TableMessage, TableRow } from '../verifier/tables/batch.ts';
 export {
@@ -151,6 +152,7 @@ export type { AppliedPiece, TransactionReply } from './tables/write/result.ts';
 export type { WriteDeadline } from './tables/write/write-deadline.ts';
 export type { WriteError } from './tables/write/write-error.ts';
 export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/writer/writer.ts';
+export type { BulkCallOptions } from './typed/access.ts';
 export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';
 export type { RefusalOf, TableClient } from './typed/client-types.ts';

@@ -28,41 +28,24 @@ export type EntryPoint = {
   readonly exports: readonly Declaration[];
 };
 
-export type PackageExports = {
-  readonly entries: readonly EntryPoint[];
-  /** Types that are not exported, but that an export uses. */
-  readonly supporting: readonly Declaration[];
-};
-
-export function readExports(root: string): PackageExports {
+export function readExports(root: string): readonly EntryPoint[] {
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const api = new API({ cwd: root });
   try {
     const snapshot = api.updateSnapshot({ openProjects: [join(root, 'packaging/tsconfig.json')] });
     const { program, checker } = snapshot.getProjects()[0]!;
-    const symbols = new Set<CompilerSymbol>();
     const modules = Object.entries<string>(manifest.exports).filter(([, path]) =>
       path.endsWith('.ts'),
     );
-    const entries = modules.map(([subpath, path]): EntryPoint => {
+    return modules.map(([subpath, path]): EntryPoint => {
       const file = program.getSourceFile(join(root, path))!;
       const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(file)!);
-      for (const symbol of exported) symbols.add(resolveAlias(symbol, checker));
       return {
         name: manifest.name + subpath.slice(1),
         summary: docComments(file.text)[0]!.split('\n')[0]!,
         exports: declarationsOf(exported, checker),
       };
     });
-    const exportCount = symbols.size;
-    // The loop also visits the symbols that it adds.
-    for (const symbol of symbols)
-      for (const name of nodesOf(symbol).flatMap(supportingNames)) {
-        const used = resolveAlias(checker.getSymbolAtLocation(name)!, checker);
-        if (!(used.flags & SymbolFlags.TypeAlias)) continue;
-        if (!used.declarations[0]!.path.endsWith('.d.ts')) symbols.add(used);
-      }
-    return { entries, supporting: declarationsOf([...symbols].slice(exportCount), checker) };
   } finally {
     api.close();
   }
@@ -73,21 +56,6 @@ const resolveAlias = (symbol: CompilerSymbol, checker: Checker): CompilerSymbol 
 
 const nodesOf = (symbol: CompilerSymbol): ast.Node[] =>
   symbol.declarations.map((handle) => handle.resolve()!);
-
-/** The names of the types that a function takes or returns, or that a type is composed of. */
-function supportingNames(node: ast.Node | undefined): ast.Node[] {
-  if (node === undefined || isInferred(node)) return [];
-  if (ast.isFunctionDeclaration(node) || ast.isFunctionTypeNode(node))
-    return [...node.parameters, node].flatMap(({ type }) => supportingNames(type));
-  if (ast.isTypeLiteralNode(node))
-    return node.members.flatMap((member) => supportingNames(Object(member).type));
-  if (ast.isTypeAliasDeclaration(node)) return supportingNames(node.type);
-  if (ast.isIntersectionTypeNode(node) || ast.isUnionTypeNode(node))
-    return node.types.flatMap(supportingNames);
-  return ast.isTypeReferenceNode(node)
-    ? [node.typeName, ...supportingNames(node.typeArguments?.[0])]
-    : [];
-}
 
 /** Whether a type is inferred from a schema or constant, so that its source does not show its fields. */
 function isInferred(node: ast.Node): boolean {

@@ -1,5 +1,5 @@
 /** Generates the reference of the library from the exports of the package: an index, and a page for each entry point. */
-import type { Declaration, PackageExports } from './exports.ts';
+import type { Declaration, EntryPoint } from './exports.ts';
 import { codeBlock, headingLink, inlineCode, page, table } from './markdown.ts';
 
 /** The folder of the pages, next to their index. It contains nothing else. */
@@ -7,7 +7,20 @@ export const libraryFolder = 'library';
 
 const source = 'the exports in package.json and their doc comments';
 const kindLabels = { function: 'Functions', class: 'Classes', const: 'Constants', type: 'Types' };
-const supportingFile = 'supporting-types.md';
+
+/** The other exports of `anwansi` are the parts of a node, which no application needs. */
+const coreExports: ReadonlySet<string> = new Set([
+  'blobCid',
+  'Cid',
+  'formatCid',
+  'hex',
+  'parseCid',
+  'portableKeys',
+  'ProtocolError',
+  'SeatKeys',
+  'sha256',
+  'unhex',
+]);
 
 /** Where each declaration is described, by its ID. */
 type Places = Map<string, { readonly file: string; readonly heading: string }>;
@@ -20,7 +33,12 @@ const fileOf = (entry: string): string =>
  * The text of each page, by its path in the reference folder.
  * @throws Error if an export has no doc comment
  */
-export function libraryPages({ entries, supporting }: PackageExports): Record<string, string> {
+export function libraryPages(all: readonly EntryPoint[]): Record<string, string> {
+  const entries = all.map((entry) =>
+    entry.name === 'anwansi'
+      ? { ...entry, exports: entry.exports.filter(({ name }) => coreExports.has(name)) }
+      : entry,
+  );
   const undocumented = entries
     .flatMap(({ exports }) => exports)
     .filter(({ comment }) => comment === '');
@@ -31,19 +49,15 @@ export function libraryPages({ entries, supporting }: PackageExports): Record<st
   for (const { name, summary, exports } of entries)
     pages[`${libraryFolder}/${fileOf(name)}`] = page(inlineCode(name), source, [
       withoutEntryName(summary),
-      `See also the [other entry points](../library.md), and the [types that are not exported](${supportingFile}).`,
+      'See also the [other entry points](../library.md).',
       ...declarationBlocks(fileOf(name), exports, places),
     ]);
-  pages[`${libraryFolder}/${supportingFile}`] = page('Supporting types', source, [
-    'You cannot import these types. They are parameters or results of the functions of [the library](../library.md), or parts of its types.',
-    ...declarationBlocks(supportingFile, supporting, places),
-  ]);
   return pages;
 }
 
-function indexPage(entries: PackageExports['entries']): string {
+function indexPage(entries: readonly EntryPoint[]): string {
   return page('Library', source, [
-    'Each entry point of the package has a page that lists all of its exports. Most applications need only `anwansi/table` and `anwansi/client`. The examples of tables use the project that `anwansi program new shop --template table` creates.',
+    'Each entry point of the package has a page that describes its exports. Most applications need only `anwansi/table` and `anwansi/client`. The examples of tables use the project that `anwansi program new shop --template table` creates.',
     table(
       ['Entry point', 'Contents'],
       [
@@ -58,7 +72,7 @@ function indexPage(entries: PackageExports['entries']): string {
         ['`anwansi/programs/NAME.wasm`', 'The compiled [example programs](example-programs.md).'],
       ],
     ),
-    `Some signatures use [supporting types](${libraryFolder}/${supportingFile}), which you cannot import. Signatures omit the \`readonly\` modifier of fields. In encoded types, \`Union<{ a: Shape<A>; b: Shape<B> }>\` means either \`A\` with \`kind: "a"\`, or \`B\` with \`kind: "b"\`.`,
+    'Some signatures use types that have no section here. Your editor shows their fields and comments. Signatures omit the `readonly` modifier of fields. In encoded types, `Union<{ a: Shape<A>; b: Shape<B> }>` means either `A` with `kind: "a"`, or `B` with `kind: "b"`.',
   ]);
 }
 
@@ -70,15 +84,11 @@ function declarationBlocks(
 ): string[] {
   const index: string[] = [];
   const blocks: string[] = [];
-  const uses = new Map<string, number>();
   for (const [kind, label] of Object.entries(kindLabels)) {
     const ofKind = declarations.filter((declaration) => declaration.kind === kind);
     for (const { id, name, comment, signature } of ofKind) {
       if (places.has(id)) continue;
-      // Types that are not exported can share a name.
-      const count = (uses.get(name) ?? 0) + 1;
-      uses.set(name, count);
-      const heading = `${kind} ${inlineCode(name)}${count > 1 ? ` (${count})` : ''}`;
+      const heading = `${kind} ${inlineCode(name)}`;
       places.set(id, { file, heading });
       blocks.push(
         `## ${heading}`,

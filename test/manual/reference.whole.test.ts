@@ -37,15 +37,21 @@ test('the section of each command names all of its flags', async () => {
   }
 });
 
-test('the page of each entry point links to everything that it exports at run time', async () => {
+test('the page of each entry point but the core links to everything that it exports at run time', async () => {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   for (const [entry, file] of Object.entries<string>(exports)) {
     // A pattern is not a module, and importing a worker would start it.
-    if (/\*|worker/.test(entry)) continue;
+    if (entry === '.' || /\*|worker/.test(entry)) continue;
     const page = pages['library.md']!.split(`[\`anwansi${entry.slice(1)}\`](`)[1]!.split(')')[0]!;
     for (const name of Object.keys(await import(join(root, file))))
       expect(pages[page], entry).toContain(`[\`${name}\`](`);
   }
+});
+
+test('the page of the core has what the manual imports, and no part of a node', () => {
+  for (const name of ['hex', 'portableKeys'])
+    expect(pages['library/anwansi.md']).toContain(`## function \`${name}\``);
+  expect(pages['library/anwansi.md']).not.toContain('applyBlock');
 });
 
 test('the examples of the library have no type errors, but one with a mistake has', () => {
@@ -67,8 +73,8 @@ test('the pages do not contain the path of the checkout', () => {
 
 test('an export without a doc comment is an error', () => {
   const bare = { id: '1', name: 'Bare', kind: 'type', signature: '', comment: '' } as const;
-  const entries = [{ name: 'anwansi', summary: '', exports: [bare] }];
-  expect(() => libraryPages({ entries, supporting: [] })).toThrow('Add a doc comment to: Bare');
+  const entries = [{ name: 'anwansi/client', summary: '', exports: [bare] }];
+  expect(() => libraryPages(entries)).toThrow('Add a doc comment to: Bare');
 });
 
 test('help text is escaped in tables, and empty columns are left out', () => {

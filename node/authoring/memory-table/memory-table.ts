@@ -43,7 +43,8 @@ export type MemoryTableOptions = {
 /** A client of a table in memory. */
 export type MemoryTable<T extends TableDefinition> = TableClient<T> & TestControls<T>;
 
-type TestControls<T extends TableDefinition> = {
+/** The methods that only a table in memory has. */
+export type TestControls<T extends TableDefinition> = {
   /** A client of the same table for another writer. The table belongs to the writer named `owner`. */
   readonly $as: (name: string) => MemoryTable<T>;
   /** An end user, whose key depends only on the name. */
