@@ -20,9 +20,9 @@ test('an audit verifies with both programs after an upgrade', async () => {
   await terminal.paste(`anwansi table create bank --from programs/tables/bank/accounts.csv --key id
     echo '{"key":"acct-0001","message":{"to":"acct-0002","cents":2500}}' | anwansi table apply bank -
     anwansi table get bank acct-0002 --statement bank.statement
-    anwansi table configure bank --program ledger
-    anwansi table audit bank --since 1 --program bank --program ledger --save bank.audit
-    anwansi verify bank.audit --trust dev --program ledger --program bank   # VERIFIED`);
+    anwansi table configure bank --program ledger2
+    anwansi table audit bank --since 1 --program bank --program ledger2 --save bank.audit
+    anwansi verify bank.audit --trust dev --program ledger2 --program bank   # VERIFIED`);
   const verify = (file: string) =>
     terminal.paste(`anwansi verify ${file} --trust dev --program bank --program primes`);
   await expect(verify('bank.audit')).rejects.toThrow('AUDIT_OTHER_PROGRAM');

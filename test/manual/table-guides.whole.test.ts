@@ -6,8 +6,6 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { tableCommands } from '../../node/cli/table/table.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
-import { hex } from '../../protocol/bytes.ts';
-import { devAccount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../support/cli/command-line.ts';
 import { followWithEdits } from '../support/manual/edits.ts';
 import { blocksOf, codeBlock, devFlags } from '../support/manual/page.ts';
@@ -106,31 +104,6 @@ test('a program of transactions is built, used and migrated', async () => {
 test('the example of the untyped library prints its comment', async () => {
   const code = codeBlock('docs/reference/tables.md', 'js', 'auditStatement');
   expect(await terminal.runScript(code)).toBe(code.split('; // ').at(-1));
-});
-
-test('a live table switches from `ledger` to `ledger2`, which recognizes its ids', async () => {
-  const writer = hex(devAccount(0).publicKey);
-  const issuer = { currency: 'EUR', balance: 0, overdraft: 10_000, writer };
-  const legs = [{ from: 'issuer', to: 'ama', amount: 2_500, currency: 'EUR' }];
-  for (const [name, line] of Object.entries({
-    issuer: { key: 'account/issuer', value: issuer },
-    open: { key: 'account/ama', message: { currency: 'EUR' } },
-    pay: { key: 'transfer/invoice-1', message: { legs } },
-  }))
-    terminal.save(`${name}.jsonl`, `${JSON.stringify(line)}\n`);
-  for (const [line, shown] of [
-    ['create books --program ledger --from issuer.jsonl', ''],
-    ['apply books open.jsonl', 'version 2'],
-    ['apply books pay.jsonl', 'version 3'],
-    ['convert books', 'converted to format 2'],
-    ['apply books open.jsonl --dry-run --try-program ledger2', '"balance":2500'],
-    ['configure books --program ledger2', 'program'],
-    ['apply books pay.jsonl', '"state":"settled"'],
-    ['get books account/ama', '"balance":2500'],
-  ] as const) {
-    const { exitCode, out, err } = await table(line);
-    expect([exitCode ?? 0, out + err], line).toEqual([0, expect.stringContaining(shown)]);
-  }
 });
 
 test('the payments guide funds an owner on a development network', async () => {

@@ -29,7 +29,7 @@ const program = (line: string) =>
 
 let sandbox: TableSandbox;
 beforeAll(async () => {
-  expect((await program('new registry --certificates')).err).toMatch(
+  expect((await program('new registry --template certificates')).err).toMatch(
     /table create registry --separator \//,
   );
   expect((await program('build registry')).err).not.toContain('warning');
@@ -93,7 +93,6 @@ const energyIn = (rows: Rows): Record<string, number> =>
 
 test('a copy passes its own tests', async () => {
   expect((await program('test registry')).out).toContain('2 passed, 0 failed');
-  expect((await program('new both --certificates --ledger2')).exitCode).toBe(2);
 });
 
 test('the setting reaches every meter, and a day is issued once', async () => {

@@ -398,13 +398,6 @@ test('the largest hold fits into a row and the default fuel', async () => {
   await books.gets(one, 'transfer/2', { legs: [...legs, legs[0]] }, refused('1 to 32 legs'));
 });
 
-test('a plain transfer takes less fuel than in `ledger`', async () => {
-  const { rows, timeMs, owners } = openBooks(built);
-  const fuelIn = async (ledger: Ledger) =>
-    (await ledger(rows, 'transfer/1', payment, { writer: one, timeMs, owners })).fuel;
-  expect(await fuelIn(built)).toBeLessThan(await fuelIn(first));
-});
-
 const seeds = (count: number) => Array.from({ length: rounds(10, count) }, (_, seed) => seed);
 
 /** Sends random messages and repeats, and follows the balances from the replies alone. */
@@ -543,9 +536,16 @@ test.each(seeds(2))(
         const next = { ...leg(name(), name(), 0), amount: orJunk(1 + below(30)) };
         if (next.from !== next.to && legs.every(({ to }) => to !== next.from)) legs.push(next);
       }
-      const createdMs = orJunk(
-        pick([undefined, old.timeMs, old.timeMs - pick([-2, -1, 60, 90, 91, 91]) * dayMs]),
+      // The programs check the fields in another order, so only one of them is ever invalid.
+      const hasJunk = legs.some(
+        ({ amount }) => !Number.isInteger(amount) || amount < 1 || amount > 30,
       );
+      const timeMs = pick([
+        undefined,
+        old.timeMs,
+        old.timeMs - pick([-2, -1, 60, 90, 91, 91]) * dayMs,
+      ]);
+      const createdMs = hasJunk || legs.length === 0 ? old.timeMs : orJunk(timeMs);
       return [
         writer,
         `transfer/${below(300)}`,

@@ -162,7 +162,7 @@ describe('the libraries', () => {
 
   test('run the simulation of the manual', async () => {
     const page = 'docs/extras/simulator.md';
-    await run('node_modules/.bin/anwansi', 'program', 'new', 'counter', '--machine');
+    await run('node_modules/.bin/anwansi', 'program', 'new', 'counter', '--template', 'machine');
     write('visits.mjs', codeBlock(page, 'js'));
     expect((await run(process.execPath, 'visits.mjs')).stdout).toBe(codeBlock(page, 'text'));
   });

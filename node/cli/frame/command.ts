@@ -21,8 +21,6 @@ export type OptionSpec =
       readonly describe: string;
       /** `--flag=WORD` means the same as `--flag WORD`. */
       readonly precedesArgument?: true;
-      /** A released flag that has a replacement. It works, but help and completion omit it. */
-      readonly hidden?: true;
     }
   | {
       readonly kind: 'text';
@@ -376,8 +374,7 @@ function refuseSecondValue(command: CommanderCommand, flag: string, name: string
 
 function optionOf(name: string, spec: OptionSpec): CommanderOption {
   const flag = flagOf(name);
-  if (spec.kind === 'flag')
-    return new CommanderOption(flag, spec.describe).hideHelp(spec.hidden === true);
+  if (spec.kind === 'flag') return new CommanderOption(flag, spec.describe);
   const shown = `<${spec.placeholder}${isList(spec.kind) && spec.kind !== 'repeated' ? '...' : ''}>`;
   const option = new CommanderOption(`${flag} ${shown}`, spec.describe);
   if (spec.kind === 'repeated')

@@ -47,10 +47,6 @@ export const programNew = defineCommand({
       'Accounts, transfers and holds, as transactions.',
     ],
     [
-      'anwansi program new payments --template ledger',
-      'A step function for accounts and transfers.',
-    ],
-    [
       'anwansi program new registry --template certificates',
       'A registry whose users sign with passkeys.',
     ],
@@ -88,10 +84,6 @@ export const programNew = defineCommand({
     } else {
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
       output.note(`  anwansi program bench ${shown} --input YOUR-DATA`);
-    }
-    if (template === 'transact' || template === 'ledger2') {
-      const older = template === 'ledger2' ? 'ledger' : 'step';
-      output.note(`for a network with rules 5 or earlier, use --template ${older} instead`);
     }
     if (template === 'rows')
       output.note(

@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import type { Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { buildExample } from '../../../node/authoring/load-program.ts';
 import { openTables, type TableAccount } from '../../../node/client/index.ts';
 import { links } from '../../../pages/explorer/links.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
@@ -15,6 +14,7 @@ import { type Browser, chromiumPath, startChromium } from '../../fixtures/browse
 import { budgets } from '../../support/budgets.ts';
 import { founders, newConsortium } from '../../support/nodes/consortium.ts';
 import { cutLists, expectAccessible, violations } from '../../support/pages/accessibility.ts';
+import { stepLedger } from '../../support/tables/step-ledger.ts';
 import { until } from '../../support/until.ts';
 
 const slow = { timeout: 100_000 };
@@ -106,7 +106,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
     ];
     const owners = [tables.account, unhex(firms.b!.key)!, keysOf('other.key').publicKey];
     ({ address } = await tables.create('payments', {
-      program: await buildExample('ledger'),
+      program: stepLedger(),
       rows,
       owners,
       threshold: 2,

@@ -36,13 +36,13 @@ const jsonLines = (lines: readonly unknown[]): string =>
   lines.map((line) => (line === '' ? '' : JSON.stringify(line))).join('\n');
 
 async function project(name: string, source: string): Promise<void> {
-  await anwansi(`program new ${name} --for-table-step`);
+  await anwansi(`program new ${name} --template step`);
   writeFileSync(resolvePath(`${name}/source/program.ts`), source);
   expect(await anwansi(`program build ${name}`)).toMatchObject({ exitCode: 0 });
 }
 
 test('the template and the example pass their tests and the check', async () => {
-  expect((await anwansi('program new mine --for-table-step')).err).toContain('table create mine');
+  expect((await anwansi('program new mine --template step')).err).toContain('table create mine');
   await anwansi('program build mine');
   expect((await anwansi('program test mine')).out).toContain('1 passed, 0 failed');
   expect((await anwansi('program check mine --json')).document.data).toMatchObject({
@@ -248,15 +248,15 @@ test('`program check` detects global state with each way of grouping messages', 
       (one: { difference: unknown }) => one.difference !== null,
     );
   };
-  expect(await ways(200)).toEqual([true, true, true, true]);
-  expect(await ways(1)).toEqual([false, true, false, false]);
+  expect(await ways(200)).toEqual([true, true]);
+  expect(await ways(1)).toEqual([false, true]);
 });
 
 test('job, machine and table programs cannot be used in place of one another', async () => {
   for (const line of ['run bank --input x', 'program bench bank'])
     expect((await anwansi(line)).err).toContain('bank is the program of a table, not of a job');
   const load = (name: string) => loadProgram(name, resolvePath);
-  await anwansi('program new counter --machine');
+  await anwansi('program new counter --template machine');
   await anwansi('program build counter');
   const [bank, counter, job] = await Promise.all(['bank', 'counter', 'wordcount'].map(load));
   expect(tableProgram(bank!)).toBe(bank!.bytes);

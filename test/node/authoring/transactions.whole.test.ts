@@ -27,7 +27,7 @@ const jsonLines = (lines: readonly unknown[]): string =>
   lines.map((line) => `${JSON.stringify(line)}\n`).join('');
 
 async function build(name: string, source: string) {
-  await program(`new ${name} --for-table`);
+  await program(`new ${name} --template transact`);
   writeFileSync(at(`${name}/source/program.ts`), source);
   return program(`build ${name}`);
 }
@@ -44,7 +44,7 @@ function typeErrors(name: string): string {
 
 describe('the template', () => {
   beforeAll(async () => {
-    const { err } = await program('new shop --for-table');
+    const { err } = await program('new shop --template transact');
     expect(err).toMatch(/table create shop --separator \/.*rules 5 or earlier.*--template step/s);
     expect((await program('build shop')).err).not.toContain('warning');
   });
@@ -82,7 +82,7 @@ describe('the template', () => {
 
   test('passes the type check, which finds a mistake', async () => {
     expect(typeErrors('shop')).toBe('');
-    await program('new typo --for-table');
+    await program('new typo --template transact');
     writeFileSync(at('typo/source/more.ts'), "export const read = (db: Db) => db.range('a/', {});");
     expect(typeErrors('typo')).toContain("'limit' is missing");
   });
@@ -102,22 +102,18 @@ describe('the template', () => {
   });
 
   test('with a step has no transact', async () => {
-    expect((await program('new old --for-table-step')).err).not.toContain('rules 6');
+    expect((await program('new old --template step')).err).not.toContain('rules 6');
     await program('build old');
     expect(existsSync(at('old/source/transact.d.ts'))).toBe(false);
     expect((await program('test old')).out).toMatch(/^ok +paying: [^\n]*\n1 passed/);
-    expect((await program('new two --for-table --for-table-step')).exitCode).toBe(2);
   });
 });
 
 test('a copy of `ledger2` has the right types and passes its tests', async () => {
-  expect((await program('new books --ledger2')).err).toMatch(
-    /create books\n.*rules 5 or earlier.*--template ledger /s,
-  );
+  expect((await program('new books --template ledger2')).err).toMatch(/create books\n/);
   expect((await program('build books')).err).not.toContain('warning');
   expect(typeErrors('books')).toBe('');
   expect((await program('test books')).out).toContain('3 passed, 0 failed');
-  expect((await program('new both --ledger --ledger2')).exitCode).toBe(2);
 });
 
 test('the example of the reference has the right types and passes its test', async () => {

@@ -18,6 +18,7 @@ import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { canonicalText, linesOfBytes } from '../../../protocol/table/row.ts';
 import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
 import { linesOf } from './model.ts';
+import { stepLedger } from './step-ledger.ts';
 import { viewOfLines } from './trie-model.ts';
 
 export type Json = ReturnType<typeof JSON.parse>;
@@ -37,7 +38,8 @@ export type Ledger = (rows: Rows, key: string, message: unknown, by: Sender) => 
 /** Runs the built program in the sandbox, with each message as a group of one order. */
 export async function builtLedger(name: 'ledger' | 'ledger2'): Promise<Ledger> {
   const executor = threadExecutor();
-  const programPath = await executor.files.write(await buildExample(name));
+  const program = name === 'ledger' ? stepLedger() : await buildExample(name);
+  const programPath = await executor.files.write(program);
   const sandbox = { executor, programPath, signal: new AbortController().signal };
   const bytesOf = (key: string) => new Uint8Array(Buffer.from(key, 'hex'));
   return async (rows, key, message, { writer, owners, timeMs }) => {

@@ -1,8 +1,7 @@
-/** Four firms' validator processes with a table of the `ledger` example, and what their operators can see. */
+/** Four firms' validator processes with a table of a ledger, and what their operators can see. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { expect } from 'vitest';
-import { buildExample } from '../../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import { openTables } from '../../../node/client/index.ts';
 import { openDatabase } from '../../../node/mirror/database.ts';
@@ -12,6 +11,7 @@ import { type Started, startAnwansi } from '../cli/anwansi-process.ts';
 import { founders, newConsortium, type Start } from '../nodes/consortium.ts';
 import { inspect } from '../nodes/process-network.ts';
 import { until } from '../until.ts';
+import { stepLedger } from './step-ledger.ts';
 
 export const table = 'pay';
 export const openingBalance = 1_000;
@@ -53,7 +53,7 @@ export function newLedgerNetwork(accountCount: number, members: readonly string[
       key: `account/a${at}`,
       value,
     }));
-    await tables.create(table, { program: await buildExample('ledger'), rows });
+    await tables.create(table, { program: stepLedger(), rows });
   };
 
   /** Starts a mirror of the whole history, which follows one firm's node. */

@@ -1,7 +1,7 @@
 /** Sends a stream of transfers to a ledger, as a back end with retries would, and checks the outcome. */
 import { expect, onTestFinished } from 'vitest';
 import { wait } from '../../../node/base/async.ts';
-import type { Account, Leg, Transfer } from '../../../programs/tables/ledger/source/rows.ts';
+import type { Account, Leg, Transfer } from '../../../programs/tables/ledger2/source/rows.ts';
 import { chance } from '../../simulation/random.ts';
 import { all } from '../nodes/client-answers.ts';
 import { until } from '../until.ts';

@@ -11,7 +11,7 @@ import { commandsOf } from '../../../support/released/surface.ts';
 
 const commands = await allCommands();
 
-test('--help lists at most 20 options, and --help-all lists all but the replaced flags', async () => {
+test('--help lists at most 20 options, and --help-all lists all', async () => {
   const listed = new Set<string>();
   for (const command of commands) {
     const flags = async (help: string) => {
@@ -28,10 +28,7 @@ test('--help lists at most 20 options, and --help-all lists all but the replaced
   const declared = (await commandsOf(packageRoot))
     .map(([name]) => name)
     .filter((name) => name.startsWith('flag '));
-  const replaced = 'certificates ledger2 ledger for-table-step for-table machine table'.split(' ');
-  expect(declared.filter((name) => !listed.has(name))).toEqual(
-    replaced.map((name) => `flag anwansi program new --${name}`),
-  );
+  expect(declared.filter((name) => !listed.has(name))).toEqual([]);
 });
 
 test("the first page leads with the README's four uses, as commands that exist", async () => {

@@ -73,7 +73,7 @@ test('run rejects a program that skips a header row in every item of a large tab
     exitCode: 0,
     err: expect.stringContaining('warning the result depends on where the input is cut'),
   });
-  await command('program new sales --table');
+  await command('program new sales --template rows');
   await command('program build sales');
   expect(await command('program test sales')).toMatchObject({ exitCode: 0 });
   const { exitCode, out, err } = await command('run sales -v --input large.csv --nodes 4');

@@ -1,5 +1,5 @@
-// Goal: `program new --template` creates what the released flags create, and explains a wrong choice.
-// Method: create each project in both ways, and compare the output and the files. Nothing is built.
+// Goal: `program new --template` creates each kind of project, and explains a wrong choice.
+// Method: create the projects, and check the output and the files. Nothing is built.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -33,24 +33,6 @@ async function created(options: string) {
 test('a new project keeps Git from converting its line endings', async () => {
   const { files } = await created('--lang python');
   expect(files).toContainEqual(expect.stringMatching(/^\.gitattributes\n#.*\n\* -text\n$/));
-});
-
-test.each([
-  ['lines --lang js', '--lang js'],
-  ['rows', '--table'],
-  ['rows --lang python', '--table --lang python'],
-  ['machine', '--machine'],
-  ['transact', '--for-table'],
-  ['step', '--for-table-step'],
-  ['ledger', '--ledger'],
-  ['ledger', '--ledger --for-table'],
-  ['ledger', '--ledger --for-table-step'],
-  ['ledger2', '--ledger2'],
-  ['ledger2', '--ledger2 --for-table'],
-  ['certificates', '--certificates'],
-  ['certificates', '--certificates --for-table'],
-])('--template %s is the same as %s', async (template, flags) => {
-  expect(await created(`--template ${template}`)).toEqual(await created(flags));
 });
 
 test('the template table has the excerpts of the manual, and the dependencies that are tested here', () => {
@@ -92,8 +74,8 @@ test('no two templates create the same files', async () => {
 });
 
 test.each([
-  ['transact', /table create mine --separator \/\n.*use --template step instead/],
-  ['ledger2', /table create mine\n.*use --template ledger instead/],
+  ['transact', /table create mine --separator \/\n$/],
+  ['ledger2', /table create mine\n$/],
   ['machine', /machine create mine\n$/],
   ['rows', /program bench mine .*\n.*--template table/],
   ['table', /cd mine\n +npm install\n +npm run dev\n$/],
@@ -107,14 +89,10 @@ test.each([
 test.each([
   ['--template tables', 'USAGE', 'lines, rows, machine, table, transact'],
   ['--template step --template rows', 'USAGE', '--template is given twice'],
-  ['--template step --for-table', 'USAGE', '--for-table is the same as --template transact'],
   ['--template rows --lang c', 'USAGE', 'no rows template for --lang c'],
-  ['--template ledger --lang js', 'USAGE', 'no ledger template for --lang js'],
+  ['--template ledger2 --lang js', 'USAGE', 'no ledger2 template for --lang js'],
   ['--template transact --lang python', 'PROGRAM_KIND', 'Python'],
-  ['--machine --lang js', 'USAGE', 'no --machine template for --lang js'],
-  ['--machine --table', 'USAGE', 'exclude each other'],
-  ['--ledger --table', 'USAGE', 'excludes --machine and --table'],
-  ['--ledger --ledger2', 'USAGE', '--ledger2 excludes'],
+  ['--for-table', 'USAGE', 'for-table'],
 ])('%s fails with %s, and creates nothing', async (options, code, text) => {
   const { exitCode, document, out } = await run(`${options} --json`);
   expect([exitCode, document.errors[0].code]).toEqual([2, code]);
