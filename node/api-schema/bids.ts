@@ -7,7 +7,7 @@
 import { type Action, isFree, type Transaction } from '../../protocol/account/transaction.ts';
 import { minBigInt } from '../../protocol/big-integers.ts';
 import { priceCount } from '../../protocol/ledger/accounts/transaction-price.ts';
-import { leastPrice, machinePrice } from '../../protocol/ledger/contract-calls.ts';
+import { machinePrice } from '../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
 import { replacementPrice, spentBy } from '../../protocol/replica/bids.ts';
 import { featuresOf } from '../../protocol/versions.ts';
@@ -29,7 +29,7 @@ export type BidTerms = {
 
 export type Bidder = {
   readonly first: Transaction;
-  /** Whether the node quotes an entry price and the transaction has a price that can be raised. */
+  /** Whether the transaction has a price that can be raised. */
   readonly canRaise: boolean;
   /**
    * Returns a bid that replaces `last` at the price quoted for the account. Null if `last` is high
@@ -38,7 +38,7 @@ export type Bidder = {
   readonly raise: (last: Transaction, account: AccountView) => Transaction | null;
 };
 
-type PriceStatus = Pick<Status, 'rules' | 'transactionPrice' | 'entryPrice' | 'openJobs'> & {
+type PriceStatus = Pick<Status, 'rules' | 'transactionPrice'> & {
   readonly final: { readonly timeMs: number };
 };
 
@@ -50,12 +50,12 @@ export function createBidder(
 ): Bidder {
   const { actions, account, priceLimit } = terms;
   // A node that understated the rules would get a transaction without `priceMax`.
-  const isWeighed = featuresOf(Math.max(status.rules ?? 0, genesis.version)).weights;
+  const isWeighed = featuresOf(Math.max(status.rules, genesis.version)).weights;
   const parts = isWeighed ? priceCount({ actions }) : 1n;
   const unit = machinePrice({ genesis });
   const limited = (price: bigint): bigint =>
     minBigInt(price, priceLimit ?? defaultPriceLimitFactor * parts * unit);
-  const minimum = BigInt(status.transactionPrice ?? leastPrice({ genesis }, status.openJobs));
+  const minimum = BigInt(status.transactionPrice);
   const firstPrice = limited(parts * minimum);
   const firstMax = limited(priceFactor * firstPrice);
   const common = {
@@ -72,8 +72,8 @@ export function createBidder(
   const isPaid = !isFree({ actions });
   return {
     first: isPaid ? bid(firstPrice) : { ...common, price: 0n },
-    canRaise: isPaid && status.entryPrice !== undefined,
-    raise: (last, { entryPrice = '0', tokens }) => {
+    canRaise: isPaid,
+    raise: (last, { entryPrice, tokens }) => {
       const quoted = parts * BigInt(entryPrice);
       if (quoted <= last.price) return null;
       const minReplacement = replacementPrice(last.price);

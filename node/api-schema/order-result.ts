@@ -3,7 +3,7 @@ import { type Codec, codec } from '../../protocol/codec/codec.ts';
 import { bytesUpTo, struct } from '../../protocol/codec/schema.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
 
-/** A client asks for it in `Accept`, which older nodes ignore, and for which a browser sends no preflight. */
+/** A client asks for it in `Accept`, for which a browser sends no preflight. */
 export const orderResultType = 'application/vnd.anwansi.order-result+cbor';
 
 /** The outcomes in a longer log would delay the receipt. */

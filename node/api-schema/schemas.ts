@@ -42,7 +42,7 @@ export const freshnessFields = {
     .number()
     .int()
     .optional()
-    .describe('The time of the block that was read; missing in older nodes.'),
+    .describe('The time of the block that was read. The items of a list omit it.'),
   staleWarning: z
     .string()
     .nullable()
@@ -111,14 +111,14 @@ export const statusSchema = z
     protocol: z.literal('anwansi/1'),
     software: z.string(),
     network: digestText,
-    /** Rules version of the last final block. Older nodes omit it and use the genesis version. */
-    rules: z.number().int().optional(),
+    /** Rules version of the last final block. */
+    rules: z.number().int(),
     /** The current minimum price of a transaction; from rules 4 on, per part of its weight. */
-    transactionPrice: bigText.optional(),
-    /** The minimum fee of a job now, in tokens per million units of fuel; missing in older nodes. */
-    leastFee: bigText.optional(),
-    /** The price per part that puts a transaction ahead of the pending ones; missing in older nodes. */
-    entryPrice: bigText.optional(),
+    transactionPrice: bigText,
+    /** The minimum fee of a job now, in tokens per million units of fuel. */
+    leastFee: bigText,
+    /** The price per part that puts a transaction ahead of the pending ones. */
+    entryPrice: bigText,
     seats: z.number().int(),
     /** The seat of this node; null for an observer. */
     seat: z.number().int().nullable(),
@@ -135,19 +135,19 @@ export const statusSchema = z
     heard: z.array(z.number().int()),
     /** The number of votes that finalize a block. */
     quorum: z.number().int(),
-    /** How this node's clock compares with those of the seats; missing in older nodes. */
-    clock: clockSchema.optional(),
+    /** How this node's clock compares with those of the seats. */
+    clock: clockSchema,
     /** Present while chain time at this node catches up with its clock. The time left is an estimate. */
     catchUp: z
       .object({ behindMs: z.number().int(), remainingMs: z.number().int().nullable() })
       .optional(),
-    /** Warnings that do not stop the node; missing in older nodes. */
-    warnings: z.array(reasonSchema).optional(),
-    /** The space for all tables; missing in older nodes. */
-    tableSpace: tableSpaceSchema.optional(),
+    /** Warnings that do not stop the node. */
+    warnings: z.array(reasonSchema),
+    /** The space for all tables. */
+    tableSpace: tableSpaceSchema,
     openJobs: z.number().int(),
-    /** Estimated time for the pending work; 0 on an idle network, missing in older nodes. */
-    backlogMs: z.number().int().optional(),
+    /** Estimated time for the pending work; 0 on an idle network. */
+    backlogMs: z.number().int(),
     /** The height from which the node has every block and job; missing if it has all. */
     historyStart: z.number().int().optional(),
     /** The snapshot that the node is downloading, if any. */
@@ -234,7 +234,7 @@ export const epochSchema = z
       .optional(),
     /** The key with which this node signs; null for an observer. */
     own: digestText.nullable(),
-    /** Missing where there are no epochs, and in older nodes. */
+    /** Missing where there are no epochs. */
     rules: readinessSchema.optional(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
@@ -398,12 +398,12 @@ export const accountSchema = z
     tokens: bigText,
     /** Numbers of the seats that it owns in this epoch. */
     seats: z.array(z.number().int()),
-    /** Those seats and the account's future seats; missing in older nodes. */
-    owns: z.array(epochSeatSchema).optional(),
-    /** The account's bonds, which are not included in `tokens`; missing in older nodes. */
-    bonds: z.array(bondSchema).optional(),
-    /** `entryPrice` of the status, without this account's own transactions; missing in older nodes. */
-    entryPrice: bigText.optional(),
+    /** Those seats and the account's future seats. */
+    owns: z.array(epochSeatSchema),
+    /** The account's bonds, which are not included in `tokens`. */
+    bonds: z.array(bondSchema),
+    /** `entryPrice` of the status, without this account's own transactions. */
+    entryPrice: bigText,
     /** Height of the final block that this view is based on. */
     at: z.number().int(),
     ...freshnessFields,
@@ -557,9 +557,9 @@ export const machineSchema = z
     address: digestText,
     program: z.string(),
     suspended: z.boolean(),
-    /** Whether the administrator opted out of shared lanes. Older nodes omit this and `deleted`. */
-    alone: z.boolean().optional(),
-    deleted: z.boolean().optional(),
+    /** Whether the administrator opted out of shared lanes. */
+    alone: z.boolean(),
+    deleted: z.boolean(),
     published: z.array(z.string()),
     loss: z.string(),
     tokens: bigText,

@@ -75,9 +75,8 @@ export const tableSchema = z
       .optional(),
     loss: z.string(),
     adversary: z.enum(adversaryWords),
-    /** This field and the next are missing in older nodes, whose tables all have format 1. */
-    tableFormat: z.number().int().min(1).optional(),
-    separator: z.string().nullable().optional(),
+    tableFormat: z.number().int().min(1),
+    separator: z.string().nullable(),
     version: count,
     ...size,
     deposit: amount,

@@ -181,8 +181,6 @@ export type Store = {
   ) => Promise<readonly (readonly [Uint8Array, Uint8Array])[]>;
   /** Immediately frees the space of deleted entries with `from <= key < to`. */
   readonly compact?: (bucket: Bucket, from: Uint8Array, to: Uint8Array) => Promise<void>;
-  /** Durably makes the releases that cannot read page differences refuse the data directory. */
-  readonly requireDifferences?: () => Promise<void>;
   readonly close: () => Promise<void>;
 };
 

@@ -4,7 +4,7 @@ import type { TableHead } from '../../protocol/ledger/tables/store.ts';
 import { quoted, TableError } from '../verifier/tables/error.ts';
 import { inTransaction, type MirrorDatabase } from './database.ts';
 
-/** A mirror keeps the first format, which release 0.5 can use too, until its table has format 2. */
+/** A mirror has the first format until its table has format 2, which needs more columns. */
 export const mirrorFormats = { paged: 1, trie: 2 } as const;
 /** PostgreSQL's names have up to 63 bytes, including our suffixes. */
 const prefixLengthMax = 36;

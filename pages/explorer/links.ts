@@ -38,9 +38,3 @@ export const links = {
   row: (address: string, key: string, version?: number) =>
     `#/tables/${address}${version === undefined ? '' : `/versions/${version}`}/rows/${segment(key)}`,
 };
-
-/** Bookmarks of earlier releases have the form `#job=ID`. */
-export function currentPath(hash: string): string {
-  const [, kind, id] = /^#(job|table|machine)=([\da-f]{64})/.exec(hash) ?? [];
-  return kind === undefined ? hash.slice(1) || '/' : `/${kind}s/${id}`;
-}

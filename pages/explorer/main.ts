@@ -15,9 +15,8 @@ import './zod-setup.ts';
 import { h, render } from 'preact';
 import { byId } from '../elements.ts';
 import { App } from './app.tsx';
-import { currentPath } from './links.ts';
 import { followNetwork } from './network.ts';
 
-history.replaceState(null, '', `#${currentPath(location.hash)}`);
+if (location.hash.length <= 1) history.replaceState(null, '', '#/');
 void followNetwork();
 render(h(App, null), byId('app'));

@@ -3,7 +3,6 @@ import { mark } from '../assert.ts';
 import { concatBytes, hex } from '../bytes.ts';
 import { type Codec, codec } from '../codec/codec.ts';
 import { fixedBytes, type ShapeOf, struct, uint } from '../codec/schema.ts';
-import type { Vote } from '../consensus/message.ts';
 import { quorum } from '../consensus/seats.ts';
 import { type Digest, uint64 } from '../crypto/hash.ts';
 import { signedMessage } from '../crypto/signature.ts';
@@ -94,19 +93,6 @@ export function announcePresence(state: ReplicaState): void {
   const presence = { ...fields, signature: sign(presenceMessage(network, fields)) };
   receivePresence(state, presence);
   state.effects.push({ kind: 'publish', topic: 'presence', bytes: presenceCodec.encode(presence) });
-}
-
-/**
- * Withdraws the support of a seat that votes but no longer announces itself, because it was downgraded.
- * A seat that is merely down keeps its support: a large network nearly always has such a seat.
- */
-export function checkSupport(state: ReplicaState, { epoch, seat, view }: Vote): void {
-  const last = state.presence.seats.get(seat);
-  if (last === undefined || state.now - last.ms <= presenceLifeMs(state)) return;
-  if (epoch !== state.rules.engine.epoch || view <= Math.max(last.view, state.engine.root.view))
-    return;
-  mark('CL4');
-  state.presence.seats.delete(seat);
 }
 
 /** Carries the support of the remaining seats into a new epoch, under their new numbers. */

@@ -48,7 +48,7 @@ import type { Input } from './input.ts';
 import { isLeaderAbsent, isOutage, noteVoter, workDueAt } from './leader-timeout.ts';
 import { insertJob, insertStatement, rebroadcastInTurn, removeJob } from './mempool.ts';
 import { publishStatement, repeatStatements } from './own-statements.ts';
-import { announcePresence, checkSupport, isCollectorSize, receivePresence } from './presence.ts';
+import { announcePresence, isCollectorSize, receivePresence } from './presence.ts';
 import { announce, isBusy, proposalDueAt, proposeDue } from './propose.ts';
 import { receiveReady, signalReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
@@ -280,7 +280,6 @@ function receiveBallot(state: ReplicaState, ballot: Ballot): void {
   if (ballot.kind === 'vote') {
     noteVoter(state, ballot.vote.seat);
     noteRunning(state, ballot.vote);
-    checkSupport(state, ballot.vote);
     noteLateVote(state, ballot.vote);
     runEngine(state, { kind: 'vote', now, vote: ballot.vote });
   } else runEngine(state, { kind: 'certificate', now, certificate: ballot.certificate });

@@ -71,7 +71,11 @@ async function recomputed(given: ExampleValues): Promise<ExampleValues> {
       change: { kind: 'order', table, tag, lines, program: programBytes, ...terms },
     },
   ];
-  const status = { transactionPrice, openJobs: 0, final: { timeMs: Number(timeMs) } };
+  const status = {
+    rules: genesis.version,
+    transactionPrice: transactionPrice!,
+    final: { timeMs: Number(timeMs) },
+  };
   const bid = createBidder({ actions, account: keys.publicKey }, genesis, status).first;
   const transaction = { ...bid, nonce: BigInt(nonce!) };
   const signature = keys.sign(transactionMessage(transaction));

@@ -229,25 +229,6 @@ test('one seat without support keeps the network on gossip until it is upgraded'
   expect(users(world)).toBe(19);
 });
 
-test.each([1, 14])(
-  'after %i seats are downgraded, gossip returns and no leader seems absent',
-  (count) => {
-    const world = started();
-    const seen = watch(world);
-    for (const seat of first(count)) {
-      world.routing.faults.set(seat, 'released');
-      world.bury(world.nodes[seat]!);
-      world.raise(world.nodes[seat]!);
-    }
-    expect(users(world)).toBe(19 - count);
-    expect(runJob(world).unpaid).toBe(0);
-    pass(world, 18_000);
-    expect(users(world)).toBe(0);
-    expect(seen.skips).toBe(0);
-    expect(world.nodes.filter(({ state }) => state!.engine.absentView !== null)).toEqual([]);
-  },
-);
-
 test('a seat that is down is the only absent leader, and collectors stay in use', () => {
   const world = started();
   world.bury(world.nodes[4]!);

@@ -20,8 +20,6 @@ import {
 import { publicKeyBytes, seatCountMax } from '../../../protocol/params.ts';
 import { cborBody, cborContent, type RouteDeclarations } from './declaration.ts';
 
-/** How long a node before 0.5 collects signatures for one request, in milliseconds. */
-export const collectMsMax = 240_000;
 export const refusalLengthMax = 1_000;
 const responseBytesMax = 64 * 1024 * 1024;
 const responseHeadsMax = 2 ** 21;

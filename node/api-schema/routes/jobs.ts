@@ -132,9 +132,12 @@ export const jobDeclarations = {
   outputSupport: {
     method: 'get',
     path: '/v1/outputs',
-    summary: 'Whether this node and all its peers can keep the output files of a job',
-    answers: jsonAnswer('Whether output files are supported.', outputsSchema),
-    problems: [429],
+    summary: 'Whether the output files of a job are kept',
+    answers: jsonAnswer(
+      'Always true. Clients of release 0.8 ask before a large job.',
+      outputsSchema,
+    ),
+    problems: [],
   },
   jobOutput: {
     method: 'get',

@@ -100,7 +100,7 @@ export const accountShow = defineCommand({
         await checkOwner(key, { node: client, signal: context.signal });
       }
       const account = await client.account(key, { signal: context.signal });
-      const { tokens, seats, owns = [], bonds = [] } = account;
+      const { tokens, seats, owns, bonds } = account;
       const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
       if (seats.length > 0) lines.push(`seats    ${seats.join(', ')}`);
       for (const { key: seat, joins } of owns)

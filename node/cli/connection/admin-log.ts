@@ -2,14 +2,12 @@
 
 import type { AdminChangeView, AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import type { ReportedFreshness } from '../../api-schema/schemas.ts';
-import { ApiError } from '../../client/http/error.ts';
 import type { PageOptions } from '../../client/http/http.ts';
 import { everyPage, shortened } from './connect.ts';
 
 export type AdminChanges = ReportedFreshness & {
   readonly verified: false;
-  /** Null if the node runs a release without the index. */
-  readonly firstHeight: number | null;
+  readonly firstHeight: number;
   readonly changes: readonly AdminChangeView[];
   /** Whether the limit left out older changes. */
   readonly truncated: boolean;
@@ -20,7 +18,7 @@ export async function readAdminChanges(
   limit: number,
 ): Promise<AdminChanges> {
   const found: AdminChangeView[] = [];
-  let firstHeight: number | null = null;
+  let firstHeight = 0;
   let freshness: ReportedFreshness | undefined;
   const all = everyPage(async (options) => {
     const page = await ask(options);
@@ -28,11 +26,7 @@ export async function readAdminChanges(
     freshness ??= { blockTimeMs: page.blockTimeMs, staleWarning: page.staleWarning };
     return page;
   });
-  try {
-    for await (const change of all) if (found.push(change) > limit) break;
-  } catch (error) {
-    if (!(error instanceof ApiError && error.code === 'API_NOT_FOUND')) throw error;
-  }
+  for await (const change of all) if (found.push(change) > limit) break;
   const changes = found.slice(0, limit);
   return { verified: false, firstHeight, changes, truncated: found.length > limit, ...freshness };
 }
@@ -50,8 +44,6 @@ export function adminChangeLine(change: AdminChangeView): string {
 
 /** Says where the changes come from, and which may be missing. */
 export function adminLogNote({ firstHeight, truncated }: AdminChanges): string {
-  if (firstHeight === null)
-    return 'This node runs an older release, which does not index administrative changes.';
   const more = truncated ? ' Raise --limit to see older changes.' : '';
   return `Administrative changes are unverified: they come from this node's index of blocks, which starts at height ${firstHeight}.${more}`;
 }

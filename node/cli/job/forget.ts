@@ -169,7 +169,7 @@ const stateTexts: Readonly<Record<ForgetReport['state'], string>> = {
   workers: 'NOT confirmed: a worker of its fleet has not cleared its cache',
   'no-record':
     'NOT confirmed: it does not know the job, but has older data that only blobs.keep_days deletes',
-  'no-answer': 'NOT confirmed: it is offline, or runs an earlier release',
+  'no-answer': 'NOT confirmed: it is offline',
 };
 
 const keptTexts: Readonly<Record<ForgetReport['kept'][number]['why'], string>> = {

@@ -14,7 +14,7 @@ export type JobDissent = { readonly program: DissentRate; readonly all: DissentR
 
 /**
  * Prints and returns the dissent rates, which can add a warning but never change the verdict. Returns
- * null if the node does not provide them, as is the case with older nodes.
+ * null if the node does not provide them in time.
  */
 export async function tellDissent(
   node: Pick<Client, 'dissent'>,

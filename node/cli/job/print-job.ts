@@ -170,7 +170,7 @@ function fuelText({ fuelItem, mapFuel, fuelCombine, items, subtasks }: JobView):
   return fuelItem === null ? null : `at most ${formatFuel(BigInt(fuelItem))} units an item`;
 }
 
-/** The program's name or else its content id. Empty if an older node does not report the program. */
+/** The program's name or else its content id. Empty if the node does not report the program. */
 export function programText({ program }: JobView): string {
   return program?.name ?? program?.cid ?? '';
 }

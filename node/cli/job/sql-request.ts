@@ -7,7 +7,6 @@ import { savedText } from '../../base/saved-text.ts';
 import { type QueryRequest, queryWork } from '../../client/engines/engines.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import { describedQuery } from '../../engines/sql/describe.ts';
-import { sqlVersionNumbers } from '../../engines/sql/features.ts';
 import { ClientError } from '../../program/error.ts';
 import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
@@ -98,7 +97,7 @@ function requestOf(values: SqlValues, context: Context): QueryRequest {
     reading: readOptionsOf(values),
     dialect: values.dialect,
     params: paramsOf(values.param),
-    sqlVersion: sqlVersionNumbers.find((one) => `${one}` === values.sqlVersion),
+    sqlVersion: values.sqlVersion === undefined ? undefined : 3,
     since: values.since,
     data: values.data,
     networkTables: values.table.filter((text) => !isPair(text)),

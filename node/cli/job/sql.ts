@@ -64,8 +64,8 @@ export function sqlOn(networks: JobNetworks) {
       sqlVersion: {
         kind: 'text',
         placeholder: 'N',
-        choices: ['1', '2', '3'],
-        describe: 'Run the SQL of an earlier release: 1 for 0.2, or 2 for 0.3.',
+        choices: ['3'],
+        describe: 'Pin the SQL version, so that the query keeps its ids in later releases.',
       },
       ...outputOptions,
       local: {

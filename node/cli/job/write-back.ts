@@ -24,7 +24,7 @@ export function* writeBackWarnings(
   // An aligned table is only for reading, and a single column has no fields besides the key.
   if ((format === 'table' && !hasDocument) || columns.length === 1) return;
   if (result.types === undefined)
-    yield 'this SQL version turns booleans into numbers, and lists and objects into strings; to write these rows to a table, leave out --sql-version';
+    yield 'this SQL version turns booleans into numbers, and lists and objects into strings; to write these rows to a table, start a new file for --since';
   if (format.startsWith('json') && columns.toSorted().join() === 'key,value')
     yield 'this result looks like an export, in which "value" is the whole row; to write "value" back as a field, add --key key to table create or table apply';
   const nullable = columns.filter((_, at) => rows.some((row) => row[at] === null));

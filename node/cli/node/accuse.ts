@@ -13,7 +13,6 @@ import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import type { AccountKeys } from '../../client/accounts/signer.ts';
-import { rulesOf } from '../../client/http/catch-up.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
 import { withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { shortened } from '../connection/connect.ts';
@@ -34,8 +33,8 @@ export type Accuser = {
  * file
  */
 export async function accuseSigners(file: string, accuser: Accuser): Promise<void> {
-  const { client, context, genesis, owner } = accuser;
-  const rules = rulesOf(await client.status({ signal: context.signal }), genesis);
+  const { client, context, owner } = accuser;
+  const { rules } = await client.status({ signal: context.signal });
   if (!featuresOf(rules).guardedSeats)
     throw catalogued(
       'TRANSACTION_UNSUPPORTED',

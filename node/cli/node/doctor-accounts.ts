@@ -5,7 +5,6 @@ import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { seatsText } from '../../base/text.ts';
 import { lowBalanceText } from '../../client/accounts/low-balance.ts';
-import { rulesOf } from '../../client/http/catch-up.ts';
 import type { Client, EpochView, Finding, Status } from '../../client/http/http.ts';
 
 /** In a larger network, the addresses of only this many seats are checked. */
@@ -37,7 +36,7 @@ export async function accountFindings(
         remedy: `anwansi account send --to ${key} --tokens N --key-file FILE`,
       });
   }
-  const hasEntries = featuresOf(rulesOf(status, genesis)).machines;
+  const hasEntries = featuresOf(status.rules).machines;
   return [...findings, ...(hasEntries ? await addressFindings(client, epoch, signal) : [])];
 }
 

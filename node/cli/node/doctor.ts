@@ -82,9 +82,7 @@ export async function diagnose(
     alive ? answers(client, status.value) : silent(client, status.reason, lock),
     ...(isExpelled ? [expelled] : []),
     ...(alive ? await token(client, options, signal) : []),
-    ...(alive
-      ? [clock(status.value, Date.now(), local), quorum(status.value), peers(status.value)]
-      : []),
+    ...(alive ? [clock(status.value, Date.now()), quorum(status.value), peers(status.value)] : []),
     ...(alive ? reach(status.value) : []),
     ...(local ? [...(await ports(options, alive ? status.value : null)), await engine()] : []),
     // A running node reports its own findings, which differ if it is in a container.
@@ -171,8 +169,7 @@ async function token(
   ];
 }
 
-/** @param local - Whether the node runs on this machine and so shares its clock. */
-function clock(status: Status, now: number, local: boolean): Finding {
+function clock(status: Status, now: number): Finding {
   const aheadMs = status.final.timeMs - now;
   if (aheadMs > aheadMsMax)
     return {
@@ -192,18 +189,6 @@ function clock(status: Status, now: number, local: boolean): Finding {
       remedy:
         'Keep the nodes running. This is normal after a late first start or an outage, and it is slower while jobs are open.',
     };
-  if (-aheadMs > oldMs && local && isCatchingUp(status))
-    return {
-      name: 'clock',
-      state: 'ok',
-      cause:
-        `blocks become final, and their time is ${Math.round(-aheadMs / 1_000)} s behind this ` +
-        'clock: nothing became final for a while',
-      consequence:
-        'None: while jobs are open, the time of blocks advances at normal speed, so that no ' +
-        'job times out because of the outage. It catches up when no job is open.',
-      remedy: 'Nothing to do.',
-    };
   if (-aheadMs > oldMs)
     return {
       name: 'clock',
@@ -213,14 +198,6 @@ function clock(status: Status, now: number, local: boolean): Finding {
       remedy: 'Compare the clock with another one; if it is right, see quorum and sync.',
     };
   return ok('clock', `the last final block is ${Math.max(0, -aheadMs)} ms old by this clock`);
-}
-
-/**
- * Whether old block times are expected of a node that is too old to report `catchUp`.
- * @see spec/protocol/replica.md R72
- */
-function isCatchingUp({ sync, openJobs, clock: seen }: Status): boolean {
-  return sync === 'synced' && openJobs > 0 && seen?.aheadMs === 0;
 }
 
 function quorum({ heard, quorum: needed, seats }: Status): Finding {

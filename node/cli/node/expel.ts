@@ -172,7 +172,7 @@ async function refuse(key: string, place: ExpelPlace): Promise<Expulsion> {
     throw catalogued(
       'SEAT_UNKNOWN',
       `the key is now in ${paths.expelled}, but the node at ${client.url} does not refuse it`,
-      'Check that --api and --data-dir mean the same node, and that it runs release 0.5 or later.',
+      'Check that --api and --data-dir mean the same node.',
     );
   const text = [
     `${cause}; this node now refuses it for good`,

@@ -9,7 +9,6 @@ import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
 import { writeOnce, writeWhole } from '../../base/files.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { plainText, seatsText, shellWord, validatorText } from '../../base/text.ts';
-import { nullIfNotFound } from '../../client/http/error.ts';
 import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
 import { configTemplate } from '../../validator/operator/config.ts';
 import { formatValidator, seatOf } from '../../validator/operator/genesis.ts';
@@ -85,20 +84,19 @@ export const nodeStatus = defineCommand({
     askNode(values, context, async (client) => {
       const { output, signal } = context;
       const status = await client.status({ signal });
-      // An older node lacks these routes.
-      const epoch = await client.epoch({ signal }).catch(nullIfNotFound);
-      const dissent = await client.dissent({ signal }).catch(nullIfNotFound);
+      const epoch = await client.epoch({ signal });
+      const dissent = await client.dissent({ signal });
       const { declaredNames } = await import('../../client/http/names.ts');
       const names = await declaredNames(client, { signal });
       const lines = [
         ...statusLines(status, client.url),
         ...nameLines(names),
-        ...(dissent === null ? [] : dissentTexts(dissent)).map(
+        ...dissentTexts(dissent).map(
           (text, at) => `${(at === 0 ? 'dissent' : '').padEnd(10)}${plainText(text, 160)}`,
         ),
-        ...(epoch === null ? [] : epochLines(epoch)),
+        ...epochLines(epoch),
       ];
-      const now = epoch === null ? {} : { epoch: { ...epoch, state: ownState(epoch).state } };
+      const now = { epoch: { ...epoch, state: ownState(epoch).state } };
       output.result({ api: client.url, ...status, ...now, dissent, names }, lines.join('\n'));
     }),
 });
@@ -119,25 +117,25 @@ function nameLines(names: readonly NameView[]): readonly string[] {
 }
 
 function statusLines(status: Status, url: string): readonly string[] {
-  const { final, sync, reason, heard, quorum, seats, seat, clock, warnings = [] } = status;
+  const { final, sync, reason, heard, quorum, seats, seat, clock, warnings } = status;
   const missing = Array.from({ length: Math.min(seats, 4_096) }, (_, index) => index).filter(
     (index) => !heard.includes(index),
   );
   const silent = missing.length === 0 ? '' : `, missing ${seatsText(missing)}`;
-  const isRestoring = status.warnings?.some(({ code }) => code === 'NODE_RESTORING');
+  const isRestoring = warnings.some(({ code }) => code === 'NODE_RESTORING');
   return [
     `node      ${url}, ${plainText(status.software, 60)}`,
     `network   ${status.network}`,
-    ...(status.rules === undefined ? [] : [`rules     ${status.rules}`]),
+    `rules     ${status.rules}`,
     `sync      ${sync}${reason === null ? '' : `: ${plainText(reason.meaning, 160)}`}`,
     ...(reason === null ? [] : [`          ${plainText(reason.remedy, 160)}`]),
     `final     height ${final.height}, ${agoText(final.timeMs)}, ${final.hash}`,
     ...(status.catchUp ? [`time      ${catchUpText(status.catchUp)}`] : []),
     `seat      ${seat ?? (isRestoring ? 'inactive until the restore ends' : 'none: an observer')}${isRestoring ? '' : `, of ${seats} seats numbered from 0`}`,
     `heard     ${heard.length} seats${silent}; a quorum needs ${quorum}`,
-    ...(clock?.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
+    ...(clock.text ? [`clock     ${plainText(clock.text, 300)}`] : []),
     `peers     ${status.peers}`,
-    ...(status.tableSpace ? [`tables    ${tableSpaceText(status.tableSpace)}`] : []),
+    `tables    ${tableSpaceText(status.tableSpace)}`,
     ...(status.historyStart ? [`history   from height ${status.historyStart}`] : []),
     ...(status.snapshot
       ? [`snapshot  downloading height ${status.snapshot.height}: ${status.snapshot.percent}%`]

@@ -108,8 +108,7 @@ type SeenRules = { readonly network: string; readonly version: number; readonly 
 
 async function rulesAt(client: Client, signal: AbortSignal): Promise<SeenRules> {
   const [status, epoch] = await Promise.all([client.status({ signal }), client.epoch({ signal })]);
-  const version =
-    epoch.rules?.version ?? status.rules ?? (await client.genesis({ signal })).version;
+  const version = epoch.rules?.version ?? status.rules;
   return { network: status.network, version, epoch };
 }
 

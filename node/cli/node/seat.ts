@@ -380,7 +380,7 @@ export const nodeLeave = defineCommand({
         'Or just stop its node. The next validator to join replaces a silent seat, which counts as faulty until then.',
       );
       const { leaves = null } = seatWith(epoch, key) ?? {};
-      const { bonds = [] } = await session.client.account(session.owner.publicKey, context);
+      const { bonds } = await session.client.account(session.owner.publicKey, context);
       const bond = bonds.find((one) => one.key === key);
       const when =
         leaves === null ? 'now' : `${turnText(leaves)}: keep its node running until then`;

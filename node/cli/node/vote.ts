@@ -16,7 +16,6 @@ import { limitChangeText, tokensText } from '../../api-schema/limits-text.ts';
 import type { LimitsView } from '../../api-schema/limits-view.ts';
 import { spaceText } from '../../api-schema/table-space-text.ts';
 import { byteCount, wholeNumber } from '../../base/printed-values.ts';
-import { ApiError } from '../../client/http/error.ts';
 import type { Client } from '../../client/http/http.ts';
 import { accountKey, parseTokens } from '../account/keys.ts';
 import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
@@ -89,11 +88,8 @@ export const nodeVote = defineCommand({
 
 /** @throws CliError if the network's limits cannot change */
 async function readLimits(client: Client, { signal }: Context): Promise<OpenLimits> {
-  const limits = await client.limits({ signal }).catch((error: unknown) => {
-    const isOlderNode = error instanceof ApiError && error.code === 'API_NOT_FOUND';
-    return isOlderNode ? null : Promise.reject(error);
-  });
-  if (limits?.motions !== undefined) return { ...limits, motions: limits.motions };
+  const limits = await client.limits({ signal });
+  if (limits.motions !== undefined) return { ...limits, motions: limits.motions };
   throw catalogued(
     'TRANSACTION_UNSUPPORTED',
     'the limits of a network can change only from rules 7',

@@ -16,7 +16,6 @@ import { verifySignature } from '../../../protocol/crypto/signature.ts';
 import { groupBy } from '../../../protocol/group-by.ts';
 import {
   attestBodyCodec,
-  collectMsMax,
   type SeatAnswer,
   seatAnswersCodec,
 } from '../../api-schema/routes/attestations.ts';
@@ -31,6 +30,8 @@ import type { SignersOptions } from './signers.ts';
 /** The request is repeated while validators are still receiving or verifying the file. */
 const attemptCountMax = 100;
 const attemptsMsMax = 15 * 60_000;
+/** The timeout of one request, whose body can be a large file. */
+const answerMs = 270_000;
 
 export function validSignatures(
   network: Uint8Array,
@@ -68,10 +69,7 @@ export async function collectSignatures(
   };
   const signature = await signAs(keys, attestRequestMessage(network, asked), signal);
   const request = { ...asked, signature };
-  const post = {
-    body: attestBodyCodec.encode({ request, subject }),
-    answerMs: collectMsMax + 30_000,
-  };
+  const post = { body: attestBodyCodec.encode({ request, subject }), answerMs };
   const signed = new Map(validSignatures(network, file).map((one) => [hex(one.key), one]));
   const needed = signerQuorum(list.signers.length);
   const endMs = performance.now() + attemptsMsMax;

@@ -53,10 +53,7 @@ export async function fetchLists({ node, epoch, signal }: SignersOptions): Promi
     { signal },
   ).catch((error: unknown) => {
     throw isNotFound(error)
-      ? new AttestError(
-          'ATTEST_NO_SIGNERS',
-          'this node is embedded, or runs a release without attestations',
-        )
+      ? new AttestError('ATTEST_NO_SIGNERS', 'this node is embedded, and has no attestations')
       : error;
   });
   const { lists, peerId } = signedListsCodec.decode(bytes);

@@ -4,7 +4,6 @@ import { sameBytes } from '../../../protocol/bytes.ts';
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
-import { programBytesMax } from '../../../protocol/params.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headTerms } from '../../../protocol/receipt/table/audit.ts';
 import type { TablePage } from '../../../protocol/table/encoding/page.ts';
@@ -14,7 +13,6 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { provedBy } from '../http/any-node.ts';
 import { lagCheck } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
-import { fetchBlob } from '../tables/local/reexecute.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
 import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
 import type { VersionName } from '../tables/read/version.ts';
@@ -118,17 +116,8 @@ export function nodeSource(
       batch === null
         ? new Uint8Array(0)
         : blob('a batch', batch.cid, ({ ask }) => ask.batch(table, number, inputBytesMax)),
-    // A node of release 0.4 has only the route for all blobs, which a token with the scope `read` cannot use.
     program: ({ number, program }) =>
-      blob('a program', program!, (one) =>
-        one.ask
-          .program(table, number)
-          .catch((error: unknown) =>
-            Object(error).code === 'API_NOT_FOUND'
-              ? fetchBlob(one, 'program', program!, programBytesMax)
-              : Promise.reject(error),
-          ),
-      ),
+      blob('a program', program!, ({ ask }) => ask.program(table, number)),
     list: (version, root) =>
       optional(async ({ ask }) => {
         const bytes = await ask.list(table, version);

@@ -63,7 +63,7 @@ export function nullIfCode(code: string): (error: unknown) => null {
   return nullIfError(ApiError, code);
 }
 
-/** Whether the node responded with status 404: it does not know the resource, or lacks the route. */
+/** Whether the node responded with status 404: it does not know the resource. */
 export function isNotFound(error: unknown): boolean {
   return error instanceof ApiError && error.detail.status === 404;
 }

@@ -64,7 +64,7 @@ import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
 import { type AccountKeys, signAs } from '../accounts/signer.ts';
 import { checkOptions, type OptionNames } from '../options.ts';
 import { type BlobSource, checkedBlob, mismatch, startUpload } from './blob-transfer.ts';
-import { ApiError, type ApiErrorDetail, isNotFound, isTransient, malformed } from './error.ts';
+import { ApiError, type ApiErrorDetail, isTransient, malformed } from './error.ts';
 import {
   type BlockName,
   call,
@@ -198,7 +198,7 @@ export type Client = StoreEndpoints & {
   readonly receipt: (id: string, asking?: Asking) => Promise<Uint8Array>;
   /** The value of a subtask that holds output files, by its SHA-256 in the receipt. Not checked. */
   readonly output: (id: string, hash: string, asking?: Asking) => Promise<Uint8Array>;
-  /** Whether the node and its peers are new enough to keep the output files of a job. */
+  /** Whether the node keeps the output files of a job, which every supported release does. */
   readonly keepsOutputs: (asking?: Asking) => Promise<boolean>;
   /** Bytes per second at which the node can send an input to each seat; null if unknown. */
   readonly uplink?: (inputBytes: number, asking?: Asking) => Promise<number | null>;
@@ -431,19 +431,9 @@ function jobEndpoints(
       const params = { id: checkedId(id), hash: checkedId(hash) };
       return download(transport, routes.jobOutput, { params, ...slow }, valueBytesMax, asking);
     },
-    uplink: (bytes, asking) =>
-      call(transport, routes.measureUplink, { query: { bytes } }, asking).then(
-        ({ bytesPerSecond }) => bytesPerSecond,
-        (error: unknown) => (isNotFound(error) ? null : Promise.reject(error)),
-      ),
-    keepsOutputs: (asking) =>
-      call(transport, routes.outputSupport, {}, asking).then(
-        ({ kept }) => kept,
-        (error: unknown) => {
-          if (isNotFound(error)) return false;
-          throw error;
-        },
-      ),
+    uplink: async (bytes, asking) =>
+      (await call(transport, routes.measureUplink, { query: { bytes } }, asking)).bytesPerSecond,
+    keepsOutputs: async (asking) => (await call(transport, routes.outputSupport, {}, asking)).kept,
     forget: async (ids, { keys, network, ...asking }) => {
       const body = await signForget(
         ids.map((id) => unhex(checkedId(id))!),
@@ -547,8 +537,6 @@ function blobEndpoints(
     const [value, cid] = await explained(transport, put, asking);
     return named(value, cid);
   };
-  /** Whether the node is too old to support blob sets. */
-  let takesNoSets = false;
   return {
     putBlob,
     putBlobs: async (all, asking) => {
@@ -557,18 +545,10 @@ function blobEndpoints(
       const isWanted = await wanted(cids, bytes, asking);
       const blobs = all.filter((_, at) => isWanted[at]);
       if (blobs.length === 0 && all.length > 0) return cids;
-      if (!takesNoSets)
-        try {
-          const body = joinBlobs(blobs);
-          const put = () =>
-            call(transport, routes.putBlobSet, { body, headers: uploadHeaders(asking) }, asking);
-          named(await explained(transport, put, asking), blobCid(body));
-          return cids;
-        } catch (error) {
-          if (!isNotFound(error)) throw error;
-          takesNoSets = true;
-        }
-      for (const bytes of blobs) await putBlob(bytes, asking);
+      const body = joinBlobs(blobs);
+      const put = () =>
+        call(transport, routes.putBlobSet, { body, headers: uploadHeaders(asking) }, asking);
+      named(await explained(transport, put, asking), blobCid(body));
       return cids;
     },
     putList: async (entries, asking) => {

@@ -48,22 +48,18 @@ export function latestReads(
     if (freshness.staleWarning !== null) onStale?.(freshness.staleWarning);
     return freshness;
   };
-  const fromStatus = async (asking?: Asking): Promise<Freshness | null> => {
-    const status = await recentStatus(asking);
-    return status && announced(freshnessOf(status.final.timeMs, status));
-  };
   /** A table or machine may be unknown only because the node is behind. */
   const orUnknown = <T>(read: Promise<T>, asking?: Asking): Promise<T> =>
     read.catch(async (error: unknown) => {
-      if (onStale !== undefined && isNotFound(error)) await fromStatus(asking);
+      const status = onStale !== undefined && isNotFound(error) && (await recentStatus(asking));
+      if (status) announced(freshnessOf(status.final.timeMs, status));
       throw error;
     });
   return {
     reported: async (read, asking) => {
       const view = await orUnknown(read, asking);
       const { blockTimeMs, staleWarning } = view;
-      // Nodes of 0.3 report the time only in their status.
-      if (blockTimeMs === undefined) return { ...view, ...(await fromStatus(asking)) };
+      if (blockTimeMs === undefined) return view;
       const freshness = staleWarning
         ? { blockTimeMs, staleWarning: plainText(staleWarning, 200) }
         : freshnessOf(blockTimeMs, null);

@@ -1,10 +1,9 @@
-/** Asks a node which blobs it lacks, and about object stores. Older nodes lack these routes. */
+/** Asks a node which blobs it lacks, and about object stores. */
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { askedCountMax, type StoreFailureView } from '../../api-schema/store-views.ts';
 import { plainText } from '../../base/text.ts';
-import { isNotFound } from './error.ts';
 import { call, checkedId } from './json-request.ts';
 import type { Asking, Transport } from './transport.ts';
 
@@ -33,35 +32,21 @@ function* piecesOf<T>(all: readonly T[]): Generator<readonly T[], void, undefine
 }
 
 export function storeEndpoints(transport: Transport): StoreEndpoints {
-  let isOld = false;
-  /** Null if the node has no such route. */
-  const unlessOld = async <T>(request: () => Promise<T>): Promise<T | null> => {
-    try {
-      return isOld ? null : await request();
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-      isOld = true;
-      return null;
-    }
-  };
   return {
     lacking: async (cids, asking) => {
       const lacking: Cid[] = [];
       for (const asked of piecesOf(cids)) {
         const body = concatBytes(...asked);
-        const found = await unlessOld(() =>
-          call(transport, routes.checkBlobs, { body, headers: uploadHeaders(asking) }, asking),
-        );
-        lacking.push(...(found?.lacking.flatMap((at) => asked.slice(at, at + 1)) ?? asked));
+        const request = { body, headers: uploadHeaders(asking) };
+        const found = await call(transport, routes.checkBlobs, request, asking);
+        lacking.push(...found.lacking.flatMap((at) => asked.slice(at, at + 1)));
       }
       return lacking;
     },
     storeRefusal: async (all, submitter, asking) => {
       for (const urls of piecesOf([...new Set(all)])) {
         const body = utf8(JSON.stringify({ submitter: hex(submitter), urls }));
-        const value = await unlessOld(() => call(transport, routes.checkStores, { body }, asking));
-        if (value === null) return 'the node runs an older release that cannot read object stores';
-        const { refusal } = value;
+        const { refusal } = await call(transport, routes.checkStores, { body }, asking);
         if (refusal !== null) return plainText(refusal, 800);
       }
       return null;

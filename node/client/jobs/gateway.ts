@@ -3,7 +3,6 @@
 import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
-import { leastFee } from '../../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../../protocol/ledger/genesis.ts';
 import {
   type JobRecord,
@@ -21,7 +20,7 @@ import { plainText } from '../../base/text.ts';
 import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
 import { type FateSource, provedFate, provedValue } from '../accounts/fate.ts';
-import { awaitChainTime, rulesOf } from '../http/catch-up.ts';
+import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, malformed, nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
@@ -157,7 +156,7 @@ export async function remoteGateway(
     submitter: submitter?.(),
   });
   const placed = new Set<string>();
-  let rules = rulesOf(status, genesis);
+  let rules = status.rules;
   const source = (signal: AbortSignal): FateSource => ({
     node: client,
     genesis,
@@ -173,11 +172,10 @@ export async function remoteGateway(
     anchor: async (signal, isResubmission) => {
       const basis = { genesis, status: await client.status({ signal }), isResubmission };
       const now = await awaitChainTime(client, basis, { ...retryPolicy, signal });
-      const { final, openJobs, backlogMs } = now;
-      rules = Math.max(rules, rulesOf(now, genesis));
+      const { final, leastFee, backlogMs } = now;
+      rules = Math.max(rules, now.rules);
       const { height, hash, timeMs } = final;
-      const fee = BigInt(now.leastFee ?? leastFee({ genesis }, openJobs));
-      return { height, hash: unhex(hash)!, timeMs, leastFee: fee, backlogMs };
+      return { height, hash: unhex(hash)!, timeMs, leastFee: BigInt(leastFee), backlogMs };
     },
     uplink: async (bytes, signal) => (await client.uplink?.(bytes, { signal })) ?? null,
     putBlob: (bytes, signal) => client.putBlob(bytes, uploading(signal)),

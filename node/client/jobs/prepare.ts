@@ -100,8 +100,8 @@ export type JobOptions = {
     job: { readonly items: JobItems; readonly measured: Measured },
     isPart: boolean,
   ) => Promise<readonly string[]>;
-  /** Asks whether the network stores outputs that do not fit into the result. Default: it does not. */
-  readonly keepsOutputs?: () => Promise<boolean>;
+  /** Whether the caller fetches outputs that do not fit into the result. Default: it does not. */
+  readonly fetchesOutputs?: boolean;
 };
 
 /** A job that is ready to be submitted, with its measurement. */
@@ -197,7 +197,7 @@ export async function prepareJob(
   return signUploaded(options, uploaded, { gateway, keys }, signal);
 }
 
-/** A node of an earlier release could only call the job malformed. @throws ClientError */
+/** Fails before the job is uploaded or measured. @throws ClientError */
 function checkAdversary({ adversary }: JobOptions, { rules }: Gateway): void {
   if (!knowsAdversary(featuresOf(rules), adversary))
     throw new ClientError({ code: 'JOB_ADVERSARY_UNSUPPORTED', rules });

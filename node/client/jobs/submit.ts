@@ -50,7 +50,7 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
     ...plan,
     input: plan.input && reportedInput(plan.input, emit),
     // The generators do not fetch output files, so their result must contain them.
-    keepsOutputs: async () => !plan.isLenient && node.keepsOutputs({ signal }),
+    fetchesOutputs: !plan.isLenient,
   };
   const executor = plan.isLenient ? session.executor : refusingParameters(plan, session);
   const first = await prepareJob(options, { ...session, executor }, signal);
@@ -65,7 +65,7 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
   if (text !== null) emit({ kind: 'warning', text });
   if (plan.unchecked !== true) {
     refuseForeseen(first.measured, limitsOf(first.signed.job));
-    await refuseUnkept(options, { ...first, subtasks: first.signed.job.subtasks });
+    refuseUnkept(options, { ...first, subtasks: first.signed.job.subtasks });
   }
   if (!plan.isLenient) refuseCutDependent(plan, first);
   return { prepared: await sendJob(first, session), prepareMs };

@@ -17,7 +17,6 @@ import { featuresOf } from '../../../protocol/versions.ts';
 import { awakeTimer, sharedSignal } from '../../base/async.ts';
 import { MachineError, publicAddress, unpacking } from '../../program/machine.ts';
 import { retryPolicyOf, type TransactionRequest } from '../accounts/transaction.ts';
-import { rulesOf } from '../http/catch-up.ts';
 import type { MachineAccount } from './machine-account.ts';
 import { openOutbox, sharing } from './outbox.ts';
 
@@ -36,7 +35,7 @@ export async function openSession(request: AccountRequest) {
   const { node } = request;
   const signal = sharedSignal(request.signal);
   const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
-  const rules = rulesOf(status, genesis);
+  const rules = status.rules;
   if (!featuresOf(rules).machines)
     throw new MachineError('MACHINES_UNSUPPORTED', `the network runs protocol version ${rules}`);
   const { publicKey: address, keyedHash } = request.keys ?? devAccount(0);

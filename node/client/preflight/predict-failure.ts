@@ -231,24 +231,20 @@ export function refuseOverflow(
  * Like {@link refuseOverflow}, but also handles programs whose outputs are kept by the seats.
  * @throws ClientError RESULT_TOO_LARGE
  */
-export async function refuseUnkept(
+export function refuseUnkept(
   request: {
     readonly program: { readonly bytes: Uint8Array };
     readonly input: Pick<JobInput, 'files'> | null;
-    readonly keepsOutputs?: () => Promise<boolean>;
+    readonly fetchesOutputs?: boolean;
   },
   job: SizedJob & { readonly subtasks: number },
-): Promise<void> {
+): void {
   const { bytes: program } = request.program;
-  if (programOutput(program) !== 'kept') return refuseOverflow(program, job);
+  if (programOutput(program) !== 'kept' || !request.fetchesOutputs) {
+    refuseOverflow(program, job);
+    return;
+  }
   if (outputBytes(job) <= valueBytesMax) return;
-  if ((await request.keepsOutputs?.()) !== true)
-    refuseOverflow(
-      program,
-      job,
-      1,
-      'the node or one of its peers is too old to keep larger outputs',
-    );
   if (job.subtasks < job.items)
     refuseOverflow(
       program,

@@ -35,8 +35,6 @@ import {
 
 const caveats = {
   pruned: 'This node lacks the blocks of this transition. It has pruned them, or it joined later.',
-  earlierRelease:
-    'This node runs an earlier release, which does not record the jobs of transitions.',
   incomplete:
     'This node does not list all jobs of this transition. It may have run an earlier release at the time, and under rules 7 it keeps the job of a group for 30 days.',
   unproved: 'This node has not proved all jobs of this transition.',
@@ -51,9 +49,8 @@ export async function transitionSplit(
 ): Promise<TransitionSplit> {
   const { record, receipt } = await provedRecord(session, table, number);
   const { jobs, caveat } = await jobsOf(session, table, record).catch((error: unknown) => {
-    const code = error instanceof ApiError && error.code;
-    if (code === 'HISTORY_NOT_KEPT') return { jobs: [], caveat: caveats.pruned };
-    if (code === 'API_NOT_FOUND') return { jobs: [], caveat: caveats.earlierRelease };
+    if (error instanceof ApiError && error.code === 'HISTORY_NOT_KEPT')
+      return { jobs: [], caveat: caveats.pruned };
     throw error;
   });
   const { lossExponent, adversary, root, outcome } = record;

@@ -10,7 +10,7 @@ export type SpaceWarner = (status: Pick<Status, 'tableSpace'>, nowMs?: number) =
 export function spaceWarner(warn: (warning: string) => void): SpaceWarner {
   let warnedMs = -Infinity;
   return ({ tableSpace }, nowMs = Date.now()) => {
-    if (!tableSpace?.warning || nowMs - warnedMs < hourMs) return;
+    if (!tableSpace.warning || nowMs - warnedMs < hourMs) return;
     warnedMs = nowMs;
     warn(`${plainText(tableSpace.warning, 200)} See \`anwansi explain TABLES_NEARLY_FULL\`.`);
   };

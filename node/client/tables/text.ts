@@ -19,7 +19,7 @@ export function versionText({
 }
 
 export function formatText({
-  tableFormat = 1,
+  tableFormat,
   separator,
 }: Pick<TableView, 'tableFormat' | 'separator'>): string {
   return `${tableFormat}${separator ? `, with the separator ${JSON.stringify(separator)}` : ''}`;

@@ -148,7 +148,7 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
       await awaitHint(opened, current, own.signal);
       falseHints++;
     } catch {
-      // Rounds must then find the changes, as with a node that lacks the route.
+      // Rounds must then find the changes.
       await wait(retryMs, own.signal).catch(() => undefined);
     }
     if (own.signal.aborted) return;

@@ -32,8 +32,8 @@ function noDefinition(name: string): TableError {
 }
 
 /**
- * The scope `read` allows only the route for definitions. That for all blobs is tried next, because a node of
- * release 0.7 has no other, and because the table may have a new program by now.
+ * The scope `read` allows only the route for definitions. That for all blobs is tried next, because the
+ * table may have a new program by now.
  */
 async function fetchDefinition(
   session: TableSession,
@@ -51,7 +51,7 @@ async function fetchDefinition(
     if (!(refusal instanceof ApiError)) throw refusal;
     return fetchProgram(session, cid).catch((error: unknown) => {
       const isOutOfScope = error instanceof ApiError && error.code === 'API_SCOPE_REFUSED';
-      if (!isOutOfScope || refusal.code === 'API_NOT_FOUND') throw error;
+      if (!isOutOfScope) throw error;
       throw refusal.code === 'API_TABLE_UNKNOWN' ? noDefinition(name) : refusal;
     });
   }

@@ -52,8 +52,7 @@ export type ReaderFeatures = {
   readonly changedValues: boolean;
 };
 
-export const sqlVersionNumbers: readonly SqlVersion[] = [1, 2, 3];
-const engines: readonly unknown[] = sqlVersionNumbers;
+const engines: readonly unknown[] = [1, 2, 3] satisfies SqlVersion[];
 const firstPlanner: PlannerFeatures = {
   dialect: false,
   types: false,

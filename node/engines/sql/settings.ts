@@ -1,7 +1,6 @@
 /** The dialect and the parameters of a query. A receipt records them beside the options of the reader. */
 
 import { SqlError } from '../../base/sql-error.ts';
-import type { SqlVersion } from './features.ts';
 
 export const sqlDialects = ['sqlite', 'duckdb'] as const;
 
@@ -15,8 +14,8 @@ export type QuerySettings = {
 
 /** The settings of a query, and its version. */
 export type QueryChoices = QuerySettings & {
-  /** Runs the engine, planner and reader of an earlier release: 1 for 0.2, or 2 for 0.3. */
-  readonly sqlVersion?: SqlVersion | undefined;
+  /** Pins the version of the engine, planner and reader, so that the query keeps its ids. */
+  readonly sqlVersion?: 3 | undefined;
 };
 
 /** Picks the settings from an untrusted object, in a fixed order. @throws SqlError SQL_UNSUPPORTED */

@@ -7,9 +7,7 @@ import type { AnwansiNode } from '../runtime/node-interface.ts';
 import { ApiServerError } from './error.ts';
 import type { Route } from './route.ts';
 
-const pythonAgent = /^anwansi-python(?: \(rules (\d{1,4})\))?$/;
-/** The client of release 0.7 does not name its latest rules. */
-const unnamedRules = 6;
+const pythonAgent = /^anwansi-python \(rules (\d{1,4})\)$/;
 
 /**
  * Only reads are refused, because a refused submission would suggest that no earlier copy was accepted. A
@@ -23,7 +21,7 @@ export function refusingOutdatedClients(node: AnwansiNode, route: Route): Route 
     if (agent === null) return response;
     // This comes after the handler, because the rules can change while a request waits for a receipt.
     const rules = versionAt(node.state().final.header, node.rules.genesis);
-    if (rules <= Number(agent[1] ?? unnamedRules)) return response;
+    if (rules <= Number(agent[1])) return response;
     await response.body?.cancel();
     throw new ApiServerError({ code: 'API_CLIENT_OUTDATED', rules });
   };

@@ -17,9 +17,7 @@ export function outputRoutes({ node }: ApiDeps): readonly Route[] {
   const fetches = places(fetchCountMax, 'output fetches');
   const resume = resumableWork<Uint8Array | null>('fetching the output', workMsMax);
   return [
-    route(routes.outputSupport, ({ request }) =>
-      fetches(async () => json({ kept: await node.outputs.areKept(request.signal) })),
-    ),
+    route(routes.outputSupport, () => json({ kept: true })),
     route(routes.jobOutput, async ({ params: { id, hash }, request }) => {
       const value = await resume(id + hash, request.signal, (signal) =>
         fetches(() => node.outputs.value(unhex(id)!, unhex(hash)!, signal)),

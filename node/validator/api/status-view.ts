@@ -40,6 +40,8 @@ export type HostInformation = {
   readonly addresses: readonly string[];
   /** The recent growth of all tables, in bytes per day. */
   readonly tableGrowth?: number | null;
+  /** The estimated time for the pending work, in milliseconds. */
+  readonly backlogMs?: number;
 };
 
 /** Maximum number of addresses in the status. */
@@ -51,7 +53,7 @@ const addressCountMax = 64;
  */
 export function statusOf(
   node: AnwansiNode,
-  { software, peers, addresses, tableGrowth = null }: HostInformation,
+  { software, peers, addresses, tableGrowth = null, backlogMs = 0 }: HostInformation,
   now: number = Date.now(),
 ): Status {
   const { rules, seat, startedAt } = node;
@@ -96,6 +98,7 @@ export function statusOf(
     ].filter((one) => one !== null),
     tableSpace,
     openJobs,
+    backlogMs,
     ...(node.history.start() > 1 && { historyStart: node.history.start() }),
     ...(snapshot && { snapshot }),
     startedAt: new Date(startedAt).toISOString(),

@@ -18,7 +18,7 @@ export function statusRoutes(deps: ApiDeps, backlog: Backlog): readonly Route[] 
     const peers = deps.peers().filter((peer) => peer.connected).length;
     const tableGrowth = deps.tableGrowth?.() ?? null;
     const host = { software, peers, addresses: deps.addresses(), tableGrowth };
-    return { ...statusOf(node, host), backlogMs: backlog.ms() };
+    return statusOf(node, { ...host, backlogMs: backlog.ms() });
   };
   return [
     route(routes.status, ({ request, context }) => {

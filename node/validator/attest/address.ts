@@ -32,7 +32,6 @@ export function addressKeeper({ node, signer, accounts, warn }: AttestHost): () 
     const status = {
       rules: node.rules.version,
       transactionPrice: `${presentPrice(cursor, node.rules)}`,
-      openJobs: cursor.open().length,
       final: final.header,
     };
     const { first } = createBidder(

@@ -109,8 +109,7 @@ async function pollSeats(
   const untilClear = { signed: quorum, refused: keys.length - quorum + 1, waiting: Infinity };
   const answerOf = async (key: Hex): Promise<SeatAnswer> => {
     for (let round = 1, failures = 0; !signal.aborted; round++) {
-      if (failures === failureCountMax)
-        return refusal('ATTEST_UNAVAILABLE', 'it is offline, or runs an earlier release');
+      if (failures === failureCountMax) return refusal('ATTEST_UNAVAILABLE', 'it is offline');
       const answer = await ask(key, failures, signal).catch(() => null);
       if (answer === null) failures++;
       if (answer !== null && answer.kind !== 'waiting') return answer;

@@ -142,11 +142,7 @@ export function statementCollector(
         .catch(() => null);
       if (answer !== null) return answer;
     }
-    return refused(
-      peers.length === 0
-        ? 'it is not connected'
-        : 'it does not respond, or runs a release before 0.5',
-    );
+    return refused(peers.length === 0 ? 'it is not connected' : 'it does not respond');
   };
 
   const collect: StatementCollector['collect'] = async (request, given) => {

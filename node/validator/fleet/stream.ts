@@ -41,7 +41,8 @@ export async function checkServer(nats: NatsConnection): Promise<CheckedServer> 
     let earlier: StreamInfo | null = null;
     for await (const name of api.streams.names())
       if (name === streamName) earlier = await api.streams.info(name);
-    if (earlier !== null && !(await isFleetStream(api, earlier))) throw foreignStream(streamName);
+    if (earlier !== null && earlier.config.description !== streamConfig.description)
+      throw foreignStream(streamName);
     for await (const name of api.streams.names(taskSubjects))
       if (name !== streamName) throw foreignStream(name);
     return { api, earlier };
@@ -58,20 +59,6 @@ function foreignStream(name: string): FleetError {
     'FLEET_SERVER',
     `the stream ${plainText(name, 48)} of another application has the name or the subjects that the ` +
       'fleet needs: give the fleet its own NATS server or account',
-  );
-}
-
-/** Older nodes set no description, so their stream is recognized by its settings and its consumer. */
-async function isFleetStream(api: JetStreamManager, { config }: StreamInfo): Promise<boolean> {
-  if (config.description) return config.description === streamConfig.description;
-  const consumers = await api.consumers.list(streamName).next();
-  return (
-    config.subjects?.join() === taskSubjects &&
-    config.retention === streamConfig.retention &&
-    config.storage === streamConfig.storage &&
-    consumers.length === 1 &&
-    consumers[0]!.name === consumerName &&
-    consumers[0]!.config.max_waiting === waitingCountMax
   );
 }
 

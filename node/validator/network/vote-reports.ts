@@ -20,7 +20,7 @@ import { reportedVotes, type VoteReport } from '../../../protocol/replica/resume
 import { awakeTimeout } from '../../base/awake.ts';
 import type { Network } from '../../base/interfaces.ts';
 
-/** The first byte of the request in the `blob` protocol. Older nodes refuse it. */
+/** The first byte of the request in the `blob` protocol. */
 const reportMark = 9;
 const nonceBytes = 32;
 const answerBytesMax = 256;

@@ -48,12 +48,12 @@ async function settledBlob(deps: OutputDeps, key: Uint8Array): Promise<Uint8Arra
   return record?.state === 'settled' && (await deps.blobs.has(found.cid)) ? found.cid : null;
 }
 
-/** A probe key that every node with support for kept outputs answers. */
+/** A node of release 0.8 asks its peers for this key, and refuses large outputs if they lack it. */
 const probeKey = outputKey(new Uint8Array(digestBytes), new Uint8Array(digestBytes));
 
 /**
  * The blob store as served to peers. A raw content id has no manifest, so a manifest request for one is
- * reused to look up the blob of a value. Older nodes answer that they do not have it.
+ * reused to look up the blob of a value.
  * @see spec/protocol/outputs.md O6, O7
  */
 export function servedBlobs(deps: OutputDeps): Blobs {
@@ -86,8 +86,6 @@ export type NodeOutputs = {
   ) => Promise<Uint8Array | null>;
   /** Like `value`, but only from this node's own store, and without hashing it again. */
   readonly stored: (job: Uint8Array, valueHash: Uint8Array) => Promise<Uint8Array | null>;
-  /** False if at least a third of the peers run a version too old to keep outputs. */
-  readonly areKept: (signal: AbortSignal) => Promise<boolean>;
 };
 
 type OutputClaim = {
@@ -160,15 +158,7 @@ export function nodeOutputs(
       }
     return null;
   };
-  const areKept: NodeOutputs['areKept'] = async (signal) => {
-    const peers = network.peers().filter((peer) => !isRoute(peer));
-    const answers = await Promise.all(peers.map((peer) => ask(peer, probeKey, signal)));
-    // Tolerate some old peers: anyone can be a peer, and one seat of a lane suffices to keep its
-    // outputs.
-    const oldCount = answers.filter((answer) => answer?.kind === 'absent').length;
-    return oldCount === 0 || 3 * oldCount < peers.length;
-  };
-  return { value, stored, areKept };
+  return { value, stored };
 }
 
 /** Fetches from one peer for one turn, without storing the blob. Later turns reuse the verified blocks. */

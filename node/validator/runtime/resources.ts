@@ -244,7 +244,6 @@ export async function openDeps(options: NodeOptions): Promise<NodeDeps> {
       batchMs: options.blobKeepMs,
     },
     noteFolder: damage.noteFolder,
-    requireDifferences: database.requireDifferences,
     scrubIntervalMs: options.scrubIntervalMs,
     trieLimits: options.trieLimits,
     peerProof: options.peerProof,

@@ -171,7 +171,7 @@ function isEmpty(response: SyncResponse): boolean {
 
 /** Maximum number of blocks in an answer. */
 const stretchBlockCountMax = 256;
-/** A stretch should arrive in about a second. Older nodes drop it after two. */
+/** A stretch should arrive in about a second. */
 const stretchMs = 1_000;
 
 /**

@@ -34,7 +34,7 @@ import { withVerifiedTables } from './level-tables.ts';
 
 /** Schema version of the buckets; other versions are refused. */
 export const storeSchema = 3;
-/** The same buckets, in a data directory that has page differences. Release 0.4 would delete those. */
+/** The same buckets. Releases 0.5 to 0.8 wrote this version once they had stored page differences. */
 const differencesSchema = 4;
 /**
  * The previous schema version, without checksums: such a store is upgraded, and new values get
@@ -104,7 +104,6 @@ type OpenedStore = {
 function store(database: Database, directory: string, found: OpenedStore): Store {
   const write = writer(database, directory, found);
   let open = true;
-  let raised: Promise<void> | undefined;
   const checkOpen = (): void => {
     if (!open) throw new StorageError({ code: 'STORE_CLOSED' });
   };
@@ -141,13 +140,6 @@ function store(database: Database, directory: string, found: OpenedStore): Store
       checkChanges(changes);
       await write.add(changes, durable);
     },
-    requireDifferences: () =>
-      (raised ??= write
-        .compacting(() => raiseSchema(database))
-        .catch((error: unknown) => {
-          raised = undefined;
-          throw failure('write', directory, error);
-        })),
     range: (bucket, { from, to, limit, reverse = false }) =>
       reading(async () => {
         // Keys are never empty, so the first byte alone is below all keys of its bucket.
@@ -418,13 +410,6 @@ async function bind(
   const ownMark = new Uint8Array(randomBytes(ownMarkBytes));
   await write(true, ownMark);
   return { batches, mixed: true, seal: sealWith(ownMark) };
-}
-
-async function raiseSchema(database: Database): Promise<void> {
-  const identity = identitySeal.open(identityKey, (await database.get(identityKey))!);
-  assert(typeof identity !== 'string', 'the identity was checked when the store was opened');
-  new DataView(identity.buffer, identity.byteOffset).setUint32(0, differencesSchema);
-  await database.put(identityKey, identitySeal.close(identityKey, identity), { sync: true });
 }
 
 function failure(

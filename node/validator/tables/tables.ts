@@ -91,7 +91,6 @@ export type TableKeepingDeps = Pick<TableSupplyDeps, 'blobs' | 'fetchBlob'> & {
   readonly journal: Pick<TableJournalOptions, 'directory' | 'bytesMax' | 'batchMs'>;
   /** Called with the directory of the pages or of the journal, if damaged files in it were discarded. */
   readonly noteFolder: (directory: string) => void;
-  readonly requireDifferences?: (() => Promise<void>) | undefined;
   readonly scrubIntervalMs?: number | undefined;
   readonly trieLimits?: TrieLimits | undefined;
   /** The genesis rules. */

@@ -23,7 +23,7 @@ export function AccountPage({ id }: { readonly id: string }) {
     <Page title={nameText(useAccountName(id) ?? id.slice(0, 12))} kind="Account">
       <Card title="Summary">
         <Loaded from={account}>
-          {({ tokens, owns = [], bonds = [] }) => (
+          {({ tokens, owns, bonds }) => (
             <Facts
               of={{
                 Key: <Id id={id} />,

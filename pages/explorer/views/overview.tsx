@@ -20,7 +20,7 @@ const syncWords = { synced: 'Running', syncing: 'Catching up', stalled: 'Stalled
 
 export function OverviewPage() {
   const { status, blocks, lost } = useNetwork();
-  const { sync, reason, catchUp, final, seats, heard, quorum, warnings = [] } = status!;
+  const { sync, reason, catchUp, final, seats, heard, quorum, warnings } = status!;
   const tables = useLoad(
     'tables',
     async () =>

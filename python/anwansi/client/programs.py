@@ -26,7 +26,7 @@ def fetch_runtime(source: Source, table: bytes, cid: bytes) -> int:
         try:
             program = source.ask(lambda node: _program_from(node, cid, path))
         except ApiError:
-            # A node of release 0.7 has only the route for all blobs.
+            # The table may have a new program by now, so try the route for all blobs.
             program = fetch_program(source, cid)
     except ApiError as error:
         # The scope `read` excludes that route. The cursors of runtime 2 are valid for every table.

@@ -76,8 +76,7 @@ class Transaction:
         self.price_max = min(8 * self.price, self.limit)
 
     def raise_price(self) -> None:
-        # Older nodes quote no entry price.
-        quoted = self.parts * number_in({"entryPrice": 0} | _account_view(self.write), "entryPrice")
+        quoted = self.parts * number_in(_account_view(self.write), "entryPrice")
         replacement = self.price + self.price // 8 + 1
         if quoted > self.price and replacement <= self.limit:
             self.price = min(max(quoted, replacement), self.limit)

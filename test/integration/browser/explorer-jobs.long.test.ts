@@ -254,8 +254,7 @@ describe('the page', () => {
     expect((await ask(open, '/v1/jobs', { method: 'POST', headers: named, body })).status).toBe(
       202,
     );
-    // Bookmarks of earlier releases have this form.
-    const page = await openPage(`job=${hex(jobId(signed.job))}`);
+    const page = await openPage(`/jobs/${hex(jobId(signed.job))}`);
     await expect.poll(() => page.locator('#job h2').first().innerText(), timeLimit).toBe(name);
     expect([await page.locator('img').count(), await page.title()]).toEqual([
       0,

@@ -22,7 +22,6 @@ import { runWords } from '../../support/cli/command-line.ts';
 import { type Dev, startDev } from '../../support/cli/dev-process.ts';
 import items from '../../support/definition/items.ts';
 import { buildItems } from '../../support/definition/model.ts';
-import { problem } from '../../support/nodes/client-answers.ts';
 import { startFleet } from '../../support/nodes/process-network.ts';
 
 /** The global variable of the bundle, in the page. */
@@ -149,15 +148,6 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
       return [row.value, page.value.rows];
     }, url);
     expect(seen).toEqual([value, [{ id: 'bolt', value }]]);
-
-    // A node of release 0.7 lacks the route, so a client that may download blobs uses that route instead.
-    const older: library.Fetch = async (to, init) =>
-      to.includes('/definition/')
-        ? Response.json({ ...problem, code: 'API_NOT_FOUND' }, { status: 404 })
-        : fetch(to, init);
-    const options = { node: library.createClient({ url, fetch: older }), table: 'typed' };
-    const viaBlobs = await library.openTable(items, { ...options, trust: 'dev' });
-    expect((await viaBlobs.page({ index: 'all' })).value.rows).toHaveLength(1);
   });
 
   test('a listed page gets no blob but the installed definition of a table', async () => {

@@ -130,7 +130,7 @@ test('a note changes hands, and a turn completes exactly once after all nodes ar
 });
 
 test('a program test can advance time, and plain data is never accepted as a reply capability', async () => {
-  await run(['program', 'new', 'alarm', '--machine']);
+  await run(['program', 'new', 'alarm', '--template', 'machine']);
   const write = (file: string, text: string) =>
     writeFileSync(join(place.directory, 'alarm', file), text);
   write(

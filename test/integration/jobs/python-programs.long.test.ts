@@ -320,7 +320,12 @@ def map(text, parameters, data, path):
     expect([exitCode, err]).toEqual([2, expect.stringMatching(/broken\.py.*line 2/s)]);
   });
 
-  test.each(['--machine', '--for-table'])('refuse a new Python project with %s', async (flag) => {
-    expect((await anwansi(`program new step --lang python ${flag}`)).err).toContain('PROGRAM_KIND');
-  });
+  test.each(['machine', 'transact'])(
+    'refuse a new Python project of the template %s',
+    async (template) => {
+      expect(
+        (await anwansi(`program new step --lang python --template ${template}`)).err,
+      ).toContain('PROGRAM_KIND');
+    },
+  );
 });

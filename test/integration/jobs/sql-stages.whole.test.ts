@@ -139,23 +139,21 @@ describe('a receipt reveals only the result', () => {
   });
 
   test('or a warning says why not', async () => {
-    const old = withNode({ keepsOutputs: async () => false });
-    for (const options of [old, { ...network, loss: 1e-15 }]) {
-      const { rows, jobs, warnings } = await sql(join, { ...options, tables: small });
-      expect([rows, jobs.length, warnings]).toEqual([
-        joined,
-        1,
-        [expect.stringContaining('reveals')],
-      ]);
-      const large = sql('select median(customer) from orders', {
-        ...options,
-        tables: { orders: orders['18 MB'] },
-      });
-      await expect(large).rejects.toMatchObject({
-        code: 'SQL_TOO_LARGE',
-        message: expect.stringContaining('stages'),
-      });
-    }
+    const options = { ...network, loss: 1e-15 };
+    const { rows, jobs, warnings } = await sql(join, { ...options, tables: small });
+    expect([rows, jobs.length, warnings]).toEqual([
+      joined,
+      1,
+      [expect.stringContaining('reveals')],
+    ]);
+    const large = sql('select median(customer) from orders', {
+      ...options,
+      tables: { orders: orders['18 MB'] },
+    });
+    await expect(large).rejects.toMatchObject({
+      code: 'SQL_TOO_LARGE',
+      message: expect.stringContaining('stages'),
+    });
   });
 });
 

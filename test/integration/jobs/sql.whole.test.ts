@@ -628,22 +628,12 @@ test('a receipt has the dialect and the parameters, and a reader can require the
     expect(await exitWith(other), other).not.toBe(0);
 });
 
-test('a query without a table, and one of SQL version 2, have receipts that verify', async () => {
-  put('mean.csv', 'x\n1.1\n1.2\n');
-  expect(await rowsOf('select round(14.95, 1)', '--receipt', 'none.receipt')).toEqual([[15]]);
-  expect(
-    await rowsOf(
-      "select round(avg(x), 1) from 'mean.csv'",
-      '--sql-version',
-      '2',
-      '--receipt',
-      'old.receipt',
-    ),
-  ).toEqual([[1.1]]);
-  for (const words of ['none.receipt', 'old.receipt --input mean.csv'])
-    expect(await anwansi(`verify ${words} --trust dev --require inputs`.split(' '))).toMatchObject({
-      exitCode: 0,
-    });
+test('a query without a table has a receipt that verifies, and only the current version runs', async () => {
+  const query = 'select round(14.95, 1)';
+  expect(await rowsOf(query, '--sql-version', '3', '--receipt', 'none.receipt')).toEqual([[15]]);
+  const words = 'verify none.receipt --trust dev --require inputs'.split(' ');
+  expect(await anwansi(words)).toMatchObject({ exitCode: 0 });
+  expect(await anwansi(['sql', query, '--sql-version', '2'])).toMatchObject({ exitCode: 2 });
 });
 
 test.runIf(isLong)('a query that lacks the fuel for one item runs in stages', async () => {

@@ -84,7 +84,7 @@ beforeAll(async () => {
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
   stops.push(() => proxy.close());
   url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  await succeed('program new trade --for-table-step');
+  await succeed('program new trade --template step');
   writeFileSync(path('trade/source/program.ts'), program);
   await succeed('program build trade');
   table = (await succeed('table create trade --writers dev1 --separator /')).address;

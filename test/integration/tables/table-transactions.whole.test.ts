@@ -256,7 +256,7 @@ function forgeOutcomes(bytes: Uint8Array): Uint8Array {
 
 test.each([
   { what: 'attaches them', alter: (bytes: Uint8Array) => bytes, asked: 0 },
-  { what: 'attaches none, like release 0.7', alter: () => null, asked: 1 },
+  { what: 'attaches none', alter: () => null, asked: 1 },
   { what: 'attaches false ones', alter: forgeOutcomes, asked: 1 },
 ])('a write makes $asked requests for outcomes if its node $what', async ({ alter, asked }) => {
   const { account, counts } = await countingAccount(alter);
@@ -277,7 +277,7 @@ test('outcomes that a node has altered are reported as missing', async () => {
   const lying = createClient({
     url: network.url,
     fetch: async (url, init) => {
-      // Like a client of release 0.7, which gets its receipts without outcomes.
+      // Ask for receipts without outcomes, so that the client needs the route that lies.
       const headers = new Headers(init?.headers);
       if (url.includes('/orders/')) headers.set('accept', cborType);
       const response = await fetch(url, { ...init, headers });

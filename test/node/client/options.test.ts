@@ -8,13 +8,17 @@ import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 
 const reached = new Error('the node was asked');
-const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 5 });
+const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 7 });
 const failing = library.createClient({
   url: 'http://127.0.0.1',
   fetch: () => Promise.reject(reached),
   retries: 0,
 });
-const node = { ...failing, genesis: async () => genesis, status: async () => ({}) as never };
+const node = {
+  ...failing,
+  genesis: async () => genesis,
+  status: async () => ({ rules: genesis.version }) as never,
+};
 const line = { key: 'a', message: { id: 1, dryRun: true, private: 'id' } };
 const warnings: string[] = [];
 

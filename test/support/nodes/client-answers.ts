@@ -17,6 +17,10 @@ export const status: Status = {
   protocol: 'anwansi/1',
   software: 'test',
   network: digest,
+  rules: 7,
+  transactionPrice: '0',
+  leastFee: '0',
+  entryPrice: '0',
   seats: 4,
   seat: null,
   final: { height: 3, hash: digest, time: '2026-01-01T00:00:00.000Z', timeMs: 1_767_225_600_000 },
@@ -27,7 +31,11 @@ export const status: Status = {
   addresses: ['/ip4/127.0.0.1/tcp/26920'],
   heard: [0, 1, 2, 3],
   quorum: 3,
+  clock: { aheadMs: 0, apart: [], text: null },
+  warnings: [],
+  tableSpace: { usedBytes: 0, limitBytes: 0, bytesPerDay: null, daysLeft: null, warning: null },
   openJobs: 0,
+  backlogMs: 0,
   startedAt: '2026-01-01T00:00:00.000Z',
 };
 /** A view of the job at a height. */

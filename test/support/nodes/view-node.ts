@@ -69,7 +69,7 @@ export function viewNode(options: NodeSetup): AnwansiNode {
     uplink: async () => null,
     damage: () => ({ repaired: 0, unrepaired: 0, blobs: 0, pages: 0, folders: [] }),
     blobs: {} as AnwansiNode['blobs'],
-    outputs: { value: async () => null, stored: async () => null, areKept: async () => true },
+    outputs: { value: async () => null, stored: async () => null },
     seat,
     readyFor: notForViews,
     failure: () => options.failure ?? null,

@@ -160,10 +160,7 @@ export async function linkedWork(
   };
 }
 
-/**
- * Links with version 1 wherever all versions behave alike, so that older verifiers can compare the
- * module. A receipts file of version 1 continues with that version.
- */
+/** A receipts file that began with version 1 of the linker continues with that version. */
 async function programOf(
   module: Uint8Array,
   setting: CommandSetting,
@@ -176,17 +173,17 @@ async function programOf(
     commandProgram(module, { ...setting, linker }, files);
   if (setting.time !== undefined) return link(3);
   if (header || decompress || cut === 'none') return link(2);
-  if (!mayOmitFiles(setting)) return link(1);
   const earlier = await earlierReceipts(since, context);
   if (earlier === null) return link(2);
   const first = await link(1);
   if (!hasRun(earlier, first)) return link(2);
-  context.emit({
-    kind: 'warning',
-    text:
-      `${since} was started by an earlier release, so an input for which the command writes ` +
-      'nothing still gives an empty file. Start a new receipts file to change that',
-  });
+  if (mayOmitFiles(setting))
+    context.emit({
+      kind: 'warning',
+      text:
+        `${since} was started by an earlier release, so an input for which the command writes ` +
+        'nothing still gives an empty file. Start a new receipts file to change that',
+    });
   return first;
 }
 

@@ -3,7 +3,6 @@
 import { itemBytesMax, lossExponentMax, rewriterVersion } from '../../../../protocol/params.ts';
 import { segmentLossDigits } from '../../../../protocol/receipt/job/bundle.ts';
 import { limit } from '../../../base/async.ts';
-import { SqlError } from '../../../base/sql-error.ts';
 import {
   privateJob,
   type SingleRun,
@@ -35,7 +34,7 @@ export async function arrangeQuery(
   plan: JobPlan,
   given: JobSession,
 ): Promise<Arrangement> {
-  const { signal, node, option, emit } = given;
+  const { signal, option, emit } = given;
   const obstacle = obstacleToStages(plan, option);
   if (obstacle !== null)
     return { kind: 'job', changes: await linkedWork(opened, obstacle, signal) };
@@ -64,14 +63,6 @@ export async function arrangeQuery(
     notes: [...one.notes, ...warnings],
   });
   if (run.kind === 'job') return oneJob(warned(run), plan, session);
-  if (!(await node.keepsOutputs({ signal }))) {
-    const linked = single === null ? await singleJob(request) : null;
-    if (linked !== null) return oneJob(warned(linked), plan, session);
-    throw new SqlError(
-      'SQL_TOO_LARGE',
-      'the query needs stages, and the node or a third of its peers are too old to keep their outputs; upgrade them',
-    );
-  }
   if (plan.subtasks !== null)
     emit({
       kind: 'note',

@@ -8,12 +8,10 @@ import { plannedDialectWarning } from '../../../engines/sql/agreement.ts';
 import { sqlEngine } from '../../../engines/sql/engine.ts';
 import {
   currentVersions,
-  numberedVersions,
   pickVersions,
   plannerFeatures,
   readerFeatures,
   type SqlVersions,
-  sqlVersionNumbers,
 } from '../../../engines/sql/features.ts';
 import { type SqlJob, sqlJob, withInput } from '../../../engines/sql/job.ts';
 import { withoutTables } from '../../../engines/sql/linked-tables.ts';
@@ -116,10 +114,10 @@ async function versionsFor(
   { host, emit, option }: EngineContext,
 ): Promise<SqlVersions> {
   if (sqlVersion !== undefined) {
-    if (sqlVersionNumbers.includes(sqlVersion)) return numberedVersions(sqlVersion);
+    if (sqlVersion === currentVersions.version) return currentVersions;
     throw new SqlError(
       'SQL_UNSUPPORTED',
-      `${option('sqlVersion')} must be one of ${sqlVersionNumbers.join(', ')}`,
+      `${option('sqlVersion')} must be ${currentVersions.version}, which is the version of this release`,
     );
   }
   const read = (path: string) => host.readFile(path, bundleBytesMax);
@@ -136,7 +134,7 @@ async function versionsFor(
   else if (!readerFeatures(versions).typedCells)
     emit({
       kind: 'warning',
-      text: `${since} continues with SQL version ${versions.reader}, which has known faults: for example, it can misread the numbers of a workbook, and its exports lose their types. Start a new file to use the current version, or set ${option('sqlVersion')} to ${versions.reader} to turn this warning off`,
+      text: `${since} continues with SQL version ${versions.reader}, which has known faults: for example, it can misread the numbers of a workbook, and its exports lose their types. Start a new file to use the current version`,
     });
   return versions;
 }

@@ -23,7 +23,6 @@
 
 import { jobNameMax } from '../../../base/interfaces.ts';
 import { plainText } from '../../../base/text.ts';
-import { plannerFeatures } from '../../../engines/sql/features.ts';
 import { sqlFuel } from '../../../engines/sql/job.ts';
 import { tableInputs } from '../../../engines/sql/load-tables.ts';
 import type { EngineWork } from '../../jobs/arrangement.ts';
@@ -50,10 +49,8 @@ export async function queryWork(
     tables: proof,
     explain,
   };
-  if (request.since !== undefined || !plannerFeatures(opened).stages) {
-    const obstacle = request.since === undefined ? 'the engine of version 0.2' : option('since');
-    return { ...common, ...(await linkedWork(opened, obstacle, signal)) };
-  }
+  if (request.since !== undefined)
+    return { ...common, ...(await linkedWork(opened, option('since'), signal)) };
   const inputs = tableInputs(opened, sources);
   return {
     ...common,

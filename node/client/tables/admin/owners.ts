@@ -17,7 +17,6 @@ import { featuresOf } from '../../../../protocol/versions.ts';
 import { poll } from '../../../base/async.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
-import { rulesOf } from '../../http/catch-up.ts';
 import { wrongAnswer } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 import { provedAfter } from '../write/follow.ts';
@@ -50,11 +49,11 @@ export function sortedAccounts(accounts: readonly Uint8Array[]): readonly Uint8A
 
 /** @throws TableError TABLE_MALFORMED, TABLE_SEALED or TRANSACTION_UNSUPPORTED */
 export async function chosenControl(
-  { node, signal, genesis, account }: TableSession,
+  { node, signal, account }: TableSession,
   settings: OwnerSettings,
   before: Control,
 ): Promise<Control> {
-  const rules = rulesOf(await node.status({ signal }), genesis);
+  const { rules } = await node.status({ signal });
   if (!featuresOf(rules).sharedTables)
     throw new TableError(
       'TRANSACTION_UNSUPPORTED',

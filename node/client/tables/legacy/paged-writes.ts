@@ -7,7 +7,6 @@ import { pageLimits } from '../../../../protocol/table/encoding/page.ts';
 import { listEntryCost } from '../../../../protocol/table/encoding/rounds.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
-import { rulesOf } from '../../http/catch-up.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
 
 /** With this many pages, most messages of a group of orders rewrite a page of their own. */
@@ -17,7 +16,7 @@ const largeTablePageCount = 64;
 const splitPageBytes = 1_024;
 
 /**
- * On a table of format 1, a batch without an id or a writer goes as in release 0.5: as a small order or in
+ * On a table of format 1, a batch without an id or a writer goes as a small order or in
  * bulk. Its callers may rely on a record that names them, and on long batches staying out of the blocks.
  */
 export function keepsOrderSmall(head: TableHead, isPlainBatch: boolean): boolean {
@@ -47,12 +46,11 @@ export function pagedWork(
 
 /** Call this after an order. The text stays the same for a table, so a session gives it once. */
 export function suggestConversion(
-  { genesis, advise }: Pick<TableSession, 'genesis' | 'advise'>,
+  { advise }: Pick<TableSession, 'advise'>,
   table: Uint8Array,
   { head, status }: Pick<OrderBasis, 'head' | 'status'>,
 ): void {
-  const isConvertible =
-    featuresOf(rulesOf(status, genesis)).trieTables && controlOf(head).threshold !== null;
+  const isConvertible = featuresOf(status.rules).trieTables && controlOf(head).threshold !== null;
   if (isConvertible && head.pages >= largeTablePageCount)
     advise?.(
       `small writes to this large table would be faster and cheaper in format 2; its owners can run \`anwansi table convert ${hex(table)}\``,

@@ -28,7 +28,6 @@ import {
 import { wait } from '../../../base/async.ts';
 import { oneLine } from '../../../base/text.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { ApiError } from '../../http/error.ts';
 import { download } from '../../http/json-request.ts';
 import { transportOf } from '../../http/transport.ts';
 import type { ReadSession } from '../session.ts';
@@ -110,7 +109,7 @@ function signerOfGivenProofs(session: ReadSession): PageSigner {
           { body },
           statementAnswersCodec.bytesMax,
           { signal },
-        ).catch(explained),
+        ),
       );
       const signatures = answers.flatMap(({ seat, answer }) =>
         answer.kind === 'signed' ? [{ seat, signature: answer.signature }] : [],
@@ -164,14 +163,6 @@ async function currentSeats(
     await node.stateProof(tableKeys.head(table), { signal }),
   );
   return { version, genesis, final, votes, ...(handovers && { handovers }) };
-}
-
-function explained(error: unknown): never {
-  if (!(error instanceof ApiError) || error.code !== 'API_NOT_FOUND') throw error;
-  throw new TableError(
-    'STATEMENT_NO_QUORUM',
-    'the node runs a release before 0.5, which has no statements',
-  );
 }
 
 function noQuorum(

@@ -130,7 +130,7 @@ function tooLongForId({
 }
 
 /**
- * In format 1, a retry can come from release 0.5, which would report that a longer batch had no effect.
+ * In format 1, a retry can come from a client of release 0.8, which would report that a longer batch had no effect.
  * @see spec/protocol/orders.md Z74
  */
 async function checkFitsFormat(session: TableSession, request: IdRequest): Promise<void> {

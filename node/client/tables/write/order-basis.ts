@@ -6,7 +6,6 @@ import { planOf } from '../../../../protocol/ledger/jobs/draw.ts';
 import { turnLossExponent } from '../../../../protocol/ledger/tasks/task.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { abortable } from '../../../base/async.ts';
-import { rulesOf } from '../../http/catch-up.ts';
 import type { Status } from '../../http/http.ts';
 import { suggestConversion } from '../legacy/paged-writes.ts';
 import { type AuditedOrder, latestHead } from '../read/read.ts';
@@ -39,7 +38,7 @@ async function readBasis(session: TableSession, table: Uint8Array): Promise<Orde
   const { node, signal, genesis } = session;
   const status = await node.status({ signal });
   session.warnOfSpace?.(status);
-  if (!featuresOf(rulesOf(status, genesis)).orders) return null;
+  if (!featuresOf(status.rules).orders) return null;
   const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
   const lossExponent = turnLossExponent(head, Math.max(status.final.height, head.createdHeight));
   const job = { lossExponent, adversary: head.adversary, tier: 'ledger', subtasks: 1 } as const;
@@ -48,11 +47,8 @@ async function readBasis(session: TableSession, table: Uint8Array): Promise<Orde
 }
 
 /** Without a status, the answer is that of the network's first rules. */
-export function hasLargeOrders(
-  { genesis }: TableSession,
-  status: Pick<Status, 'rules'> = {},
-): boolean {
-  return featuresOf(rulesOf(status, genesis)).largeOrders;
+export function hasLargeOrders({ genesis }: TableSession, status?: Pick<Status, 'rules'>): boolean {
+  return featuresOf(status?.rules ?? genesis.version).largeOrders;
 }
 
 /** Whether a group may have to wait for a validator that is down. With certificates, none does. */
@@ -60,7 +56,7 @@ export function waitsForDownSeat(
   { genesis }: Pick<TableSession, 'genesis'>,
   status: Pick<Status, 'rules' | 'heard' | 'seats'> | undefined,
 ): boolean {
-  if (status === undefined || featuresOf(rulesOf(status, genesis)).certificateLanes) return false;
+  if (status === undefined || featuresOf(status.rules).certificateLanes) return false;
   return status.heard.length < status.seats;
 }
 

@@ -23,7 +23,6 @@ import { transactionFuel } from '../../../base/defaults.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { outcomeText, transactOn } from '../../accounts/transaction.ts';
-import { rulesOf } from '../../http/catch-up.ts';
 import { isRefusal, nullIfCode, nullIfFailed } from '../../http/error.ts';
 import { keepsOrderSmall, listFuelOf } from '../legacy/paged-writes.ts';
 import {
@@ -257,11 +256,10 @@ function forget(order: OrderInFlight): void {
 
 /** Earlier rules would refuse the field. A hint changes no result, so it is left out. */
 function hintsField(
-  { genesis }: TableSession,
   { hints }: OrderRequest,
   { status }: OrderBasis,
 ): Pick<TableChangeOf<'order'>, 'hints'> {
-  return hints?.length && featuresOf(rulesOf(status, genesis)).orderHints ? { hints } : {};
+  return hints?.length && featuresOf(status.rules).orderHints ? { hints } : {};
 }
 
 /** The fields of an order that depend on its entry point. */
@@ -275,7 +273,7 @@ async function entryFields(
   if (entry === 'transact') {
     const { fuel = transactionFuel } = request;
     assert(!request.isLean || !request.sharedTag, 'a write with an id has no second try');
-    const fields = { fuel, entry, ...hintsField(session, request, basis) };
+    const fields = { fuel, entry, ...hintsField(request, basis) };
     if (request.isLean) return { ...fields, fuelMax: leanFuel(fuel) };
     const learned = concurrentCount === undefined ? undefined : fuelMax;
     return { ...fields, fuelMax: fuelForTransactions(batch.count, fuel, learned) };

@@ -47,7 +47,7 @@ export type TransitionOptions = WriteDeadline & {
   readonly program?: string | undefined;
   /**
    * An idempotency key. All calls of this account that begin **within five minutes** of the first apply
-   * the batch once, and return its outcome. For longer, keep a row for each id, as the `ledger` example
+   * the batch once, and return its outcome. For longer, keep a row for each id, as the `ledger2` example
    * does. The batch must fit into an order, which can be large in table format 2.
    */
   readonly id?: string | undefined;

@@ -111,8 +111,7 @@ export type BatchFetch = {
 
 /**
  * Fetches small blobs into the store on a best-effort basis, asking each peer until it has no more.
- * Blobs that are still missing afterward must be fetched individually. This is also the case with older
- * peers, which refuse batch requests.
+ * Blobs that are still missing afterward must be fetched individually.
  * @throws errors of the store; the signal's reason
  * @see spec/protocol/network.md W49
  */

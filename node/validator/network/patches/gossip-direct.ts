@@ -16,7 +16,7 @@ const listBytesMax = 4_096;
 
 /**
  * A mesh delivers each message three to five times, which is a third of a small network's work.
- * @param topic - The topic name for these lists; older nodes do not subscribe to it.
+ * @param topic - The topic name for these lists.
  * @param mayHear - Whether a peer's score is high enough to receive our messages.
  * @returns A function to call when peers have connected or disconnected.
  * @see spec/protocol/network.md W63, W64

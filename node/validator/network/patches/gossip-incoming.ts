@@ -20,7 +20,7 @@ export type GossipChecks = {
 
 /**
  * Installs all checks of incoming gossip. They run in the order of their numbers.
- * @see spec/protocol/network.md W8, W44, W114, W117
+ * @see spec/protocol/network.md W8, W114, W117
  */
 export function screenGossip(inside: GossipInternals, checks: GossipChecks): void {
   patch(inside, 'pipePeerReadStream', (read) => (from, stream) => {
@@ -42,7 +42,7 @@ export function screenGossip(inside: GossipInternals, checks: GossipChecks): voi
 
   patch(inside, 'handleReceivedMessage', (handle) => async (from, received) => {
     const peer = from.toString();
-    const { from: author, data = new Uint8Array(0), ...message } = received;
+    const { data = new Uint8Array(0), ...message } = received;
     // 6. Every message is charged, even one that is dropped below.
     if (!checks.spend(peer, 1)) return;
     // 7. A direct frame is never cached or relayed. The copy lets go of the frame around it.
@@ -50,9 +50,8 @@ export function screenGossip(inside: GossipInternals, checks: GossipChecks): voi
       return checks.takeDirectFrame(peer, new Uint8Array(data));
     // 8. The library must not see a dropped replay, or it would take a seat's copy for a duplicate.
     if (checks.isExcessReplay(peer, message.topic, data)) return;
-    // 9. An author is removed. The library would penalize the honest node of 0.1 that has relayed it.
-    if (author !== undefined) mark('W44');
-    // 10. The library rejects signed messages, drops duplicates, and calls the validator in `../gossip/gossip.ts`.
+    // 9. The library rejects signed messages and those with an author, drops duplicates, and calls the
+    // validator in `../gossip/gossip.ts`.
     await handle(from, { ...message, data: new Uint8Array(data) });
   });
 }

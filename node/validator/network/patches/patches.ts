@@ -9,7 +9,7 @@
  * - `handleReceivedRpc` charges control entries, and trims their ids and backoffs. Until there is a hook for
  *   each frame. The library caps a backoff, but at an hour.
  * - `handleReceivedMessage` charges messages, diverts direct frames and drops replays. Until there is a hook
- *   before the cache of seen ids. It also removes authors, for as long as nodes of 0.1 relay them.
+ *   before the cache of seen ids.
  *
  * `gossip-repairs.ts`
  * - `sendRpc` splits an answer that exceeds the frame limit. Until answers to IWANT respect that limit.

@@ -117,7 +117,6 @@ export function addressDirectory(
     const signal = awakeTimeout((hops + 1) * hopMs);
     const path = async (): Promise<SignedAddress | null> => {
       for (let next = nearest.shift(); next && !signal.aborted; next = nearest.shift()) {
-        // Nodes of earlier releases do not support this protocol.
         const answer = await peers
           .request(next.peer, 'address', body, signal, signedAddressCodec.bytesMax)
           .catch(() => null);

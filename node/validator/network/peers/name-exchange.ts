@@ -91,7 +91,6 @@ export function nameExchange(
       const peer = nextPeer();
       if (peer === undefined) return;
       askedAt.set(peer, now());
-      // Nodes of earlier releases do not support this protocol.
       const response = await peers
         .request(peer, 'names', served.digest, awakeTimeout(timeoutMs), nameListCodec.bytesMax)
         .catch(() => null);

@@ -22,7 +22,7 @@ import { answerBytesMax, forwardCountPerPeerMax, relayQuota } from './relay-quot
 import { isRoute, relayOf, targetOf } from './route.ts';
 import { transfer } from './silence.ts';
 
-/** First bytes of requests of the `blob` protocol, which older nodes refuse. */
+/** First bytes of requests of the `blob` protocol. */
 const listMark = 1;
 const forwardMark = 2;
 /** The forwarded protocols, by wire index. `sync` is not among them, since any peer has the blocks. */

@@ -41,7 +41,7 @@ export type JobPlaces = {
   /** What this node would answer. */
   readonly known: (job: Uint8Array) => Promise<PlacesAnswer>;
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
-  /** One answer per peer; null if the peer does not answer, as with earlier releases. */
+  /** One answer per peer; null if the peer does not answer. */
   readonly ask: (job: Uint8Array, signal?: AbortSignal) => readonly Promise<PlacesAnswer | null>[];
   /** Stores locations received from a peer, for other peers and for use after a restart. */
   readonly keep: (job: Uint8Array, places: Uint8Array) => Promise<void>;

@@ -68,7 +68,7 @@ export async function havePruned(
 
 const peerMsMax = 300_000;
 
-/** A peer that is gone, silent, busy or too old for snapshots counts as not having the answer. */
+/** A peer that is gone, silent or busy counts as not having the answer. */
 export function askPeer(
   network: SnapshotNetwork,
   peer: string,

@@ -120,8 +120,6 @@ export type PageStoreOptions = {
   readonly discarded?: () => void;
   /** Called for each page that a table has lost. */
   readonly damaged: (table: Uint8Array) => void;
-  /** Durably locks out the releases that would delete differences. Awaited before one is written. */
-  readonly requireDifferences?: (() => Promise<void>) | undefined;
 };
 
 /** @throws StorageError STORE_FAILED or STORE_NO_SPACE */
@@ -131,7 +129,7 @@ export async function openPageStore(
 ): Promise<PageStore> {
   const { disk, inTurn, remove, collect, close } = await openPageDisk(options, fileBytes);
   const { files, leases } = disk;
-  const writer = pageWriter(disk, options);
+  const writer = pageWriter(disk);
   const leasesOf = (table: Uint8Array) => leases.tables.get(leaseName(table));
   const evicted = new Map<Hex, Eviction>();
   const limits = {
@@ -309,8 +307,6 @@ async function openPageDisk(options: PageStoreOptions, fileBytes: number) {
     await files.load();
     await recoverPages(disk);
     await migratePages(disk);
-    // The node's other data may have been replaced, as by `node restore`.
-    if (leases.differences(() => true).length > 0) await options.requireDifferences?.();
   } catch (cause) {
     await close().catch(() => {});
     storeFailure(options, 'open')(cause);
@@ -319,7 +315,7 @@ async function openPageDisk(options: PageStoreOptions, fileBytes: number) {
 }
 
 /** Appends pages, and remembers the last full copy of each, by table and prefix. */
-function pageWriter(disk: PageDisk, { requireDifferences }: PageStoreOptions) {
+function pageWriter(disk: PageDisk) {
   const { files, leases } = disk;
   const copies = new Map<Hex, Map<string, Hex>>();
   const put = async (table: Hex, pages: readonly NamedPage[], why: LeaseReason): Promise<void> => {
@@ -329,7 +325,6 @@ function pageWriter(disk: PageDisk, { requireDifferences }: PageStoreOptions) {
       .map(([name, page]) => ({ ...page, name }));
     if (!copies.has(table)) copies.set(table, new Map());
     const forms = await storedForms(disk, table, copies.get(table)!, added);
-    if (forms.some(({ difference }) => difference !== null)) await requireDifferences?.();
     const extents = await files.append(forms.map(({ bytes }) => bytes));
     let at = 0;
     const next = [...named.keys()].map((name): Lease => {

@@ -9,7 +9,7 @@ import { applyPageDelta, pageDelta } from '../legacy/page-delta.ts';
 import { isTrieRequest } from '../trie/requests.ts';
 import type { NamedPage, PageStore } from './page-store.ts';
 
-/** The first byte of each request in the `blob` protocol. Older nodes refuse these requests. */
+/** The first byte of each request in the `blob` protocol. */
 const marks = { pages: 3, presence: 4, seat: 5, deltas: 6 } as const;
 /** The first byte of each entry in the answer to a request for deltas. */
 const forms = { whole: 0, delta: 1 } as const;

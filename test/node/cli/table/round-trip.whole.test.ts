@@ -367,7 +367,7 @@ test('a result of an SQL version without types has a warning', async () => {
     { out: 'r.jsonl' },
     warnings,
   );
-  expect(warnings).toEqual([expect.stringContaining('--sql-version')]);
+  expect(warnings).toEqual([expect.stringContaining('--since')]);
 });
 
 test('a verifier recognizes results with a byte order mark', async () => {

@@ -24,7 +24,7 @@ const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 100n }
 
 type Script = Pick<TransactionRequest, 'priceLimit' | 'keys'> & {
   /** Null for a node that quotes no price. */
-  readonly quote: bigint | null;
+  readonly quote: bigint;
   readonly tokens?: bigint;
   readonly minimum?: bigint;
   /** The index of the distinct bid that a block orders after 10 s, or -1 for the last bid. */
@@ -44,7 +44,6 @@ async function run({
 }: Script) {
   const bids = new Map<string, Transaction>();
   const endsAt = performance.now() + 10_000;
-  const quoted = quote === null ? {} : { entryPrice: `${quote}` };
   let submissions = 0;
   const view = async (id: string) => {
     if (performance.now() < endsAt) return { state: 'pending' };
@@ -60,8 +59,12 @@ async function run({
   const node = {
     ...noProofs,
     genesis: async () => genesis,
-    status: async () => ({ final: { timeMs: 1 }, transactionPrice: `${minimum}`, ...quoted }),
-    account: async () => ({ tokens: `${tokens}`, ...quoted }),
+    status: async () => ({
+      final: { timeMs: 1 },
+      rules: genesis.version,
+      transactionPrice: `${minimum}`,
+    }),
+    account: async () => ({ tokens: `${tokens}`, entryPrice: `${quote}` }),
     transaction: view,
     submitTransaction: ({ transaction }: SignedTransaction) => {
       const id = hex(transactionId(transaction));
@@ -76,12 +79,11 @@ async function run({
 }
 
 test.each<[string, Script, bigint[]]>([
-  ['no quote', { quote: null }, [1n]],
   ['the minimum price', { quote: 1n }, [1n]],
   ['a higher price', { quote: 50n }, [1n, 50n]],
   ['more than the default limit', { quote: 10n ** 5n }, [1n, 1_024n]],
   ['more than a given limit', { quote: 50n, priceLimit: 5n }, [1n, 5n]],
-  ['a minimum above the default limit', { quote: null, minimum: 10n ** 5n }, [1_024n]],
+  ['a minimum above the default limit', { quote: 10n ** 5n, minimum: 10n ** 5n }, [1_024n]],
   ['a minimum above a given limit', { quote: 50n, minimum: 50n, priceLimit: 5n }, [5n]],
   ['more than the account can spare', { quote: 50n, tokens: 120n }, [1n, 20n]],
 ])('bids against a node with %s', async (_, script, prices) => {
@@ -109,7 +111,11 @@ test.each<[string, (message: Uint8Array) => Promise<Uint8Array>, bigint[]]>([
 });
 
 test('gives up on a signer that never answers the first bid', async () => {
-  const status = async () => ({ final: { timeMs: 1 }, transactionPrice: '1' });
+  const status = async () => ({
+    final: { timeMs: 1 },
+    rules: genesis.version,
+    transactionPrice: '1',
+  });
   const node = { genesis: async () => genesis, status } as unknown as Client;
   const failed = vi.fn();
   transact({ node, actions, keys: { publicKey, sign: () => new Promise(() => {}) } }).catch(failed);
@@ -119,9 +125,8 @@ test('gives up on a signer that never answers the first bid', async () => {
   expect(failed.mock.lastCall).toMatchObject([{ code: 'ACCOUNT_SIGNER_FAILED' }]);
 });
 
-test('repeats a pending bid in case it was evicted, but not at a node that never evicts', async () => {
+test('repeats a pending bid in case it was evicted', async () => {
   expect((await run({ quote: 1n })).submissions).toBeGreaterThan(1);
-  expect((await run({ quote: null })).submissions).toBe(1);
 });
 
 test('reports an earlier bid that a block ordered after it was replaced', async () => {
@@ -148,7 +153,12 @@ test.each([
   let acceptedMs = -1;
   const node = {
     genesis: async () => genesis,
-    status: async () => ({ final: { timeMs: 1 }, transactionPrice: '1', entryPrice: '9' }),
+    status: async () => ({
+      final: { timeMs: 1 },
+      rules: genesis.version,
+      transactionPrice: '1',
+      entryPrice: '9',
+    }),
     account: async () => ({ tokens: '1000', entryPrice: '9' }),
     submitTransaction: ({ transaction }: SignedTransaction, options: Submitting) =>
       inTurn(async () => {

@@ -60,7 +60,11 @@ test.each<[string, Script, string, number]>([
   const nonces = new Set<bigint>();
   const node = {
     genesis: async () => chain.genesis,
-    status: async () => ({ final: chain.chains.at(-1)!.header, openJobs: 0 }),
+    status: async () => ({
+      final: chain.chains.at(-1)!.header,
+      rules: chain.genesis.version,
+      transactionPrice: '1',
+    }),
     account: async () => ({ tokens: '1', seats: [] }),
     submitTransaction: async (signed: SignedTransaction) => {
       if (nonces.add(signed.transaction.nonce).size > 1) return { state: 'ordered' };
@@ -92,7 +96,12 @@ test.each([
     const nonces = new Set<bigint>();
     const node = {
       genesis: async () => chain.genesis,
-      status: async () => ({ final: chain.chains.at(-1)!.header, openJobs: 0, catchUp }),
+      status: async () => ({
+        final: chain.chains.at(-1)!.header,
+        rules: chain.genesis.version,
+        transactionPrice: '1',
+        catchUp,
+      }),
       account: async () => ({ tokens: '1', seats: [] }),
       submitTransaction: async ({ transaction }: SignedTransaction) => ({
         state: nonces.add(transaction.nonce).size > expiries ? 'ordered' : 'pending',

@@ -16,7 +16,7 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 4 });
-const status = { final: { timeMs: 1 }, transactionPrice: '1', entryPrice: '9' } as Status;
+const status = { final: { timeMs: 1 }, rules: genesis.version, transactionPrice: '1' } as Status;
 const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 100n }] as const;
 
 type Hooks = Partial<Omit<TransactionOptions<string>, 'genesis'>>;

@@ -128,7 +128,7 @@ function scripted(answers: readonly string[]): { readonly node: Client; readonly
   const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 2 });
   const node = {
     ...noProofs,
-    status: async () => ({ final: { timeMs: 1 }, openJobs: 0 }),
+    status: async () => ({ final: { timeMs: 1 }, rules: 1, transactionPrice: '1' }),
     genesis: async () => dev,
     account: async () => ({ tokens: '1', seats: [] }),
     submitTransaction: () => answer('submit'),

@@ -108,13 +108,11 @@ describe('blobs', () => {
     expect(await codeOf(client().putBlob(source()))).toBe('CLIENT_BLOB_MISMATCH');
   });
 
-  test('are uploaded as a set if small, or one by one to a node without blob sets', async () => {
+  test('are uploaded as a set if small', async () => {
     const blobs = [long.subarray(0, 9), long.subarray(0, 0), long.subarray(3, 80)];
     const cids = blobs.map((bytes) => blobCid(bytes));
-    let sets = 0;
     let wrong = false;
     server.on('POST /v1/blob-sets', async (request, response) => {
-      sets += 1;
       const body = new Uint8Array(await bodyOf(request));
       expect(splitBlobs(body)).toEqual(blobs.map((bytes) => bytes.slice()));
       const cid = blobCid(wrong ? body.subarray(1) : body);
@@ -123,20 +121,6 @@ describe('blobs', () => {
     expect(await client().putBlobs(blobs)).toEqual(cids);
     wrong = true;
     expect(await codeOf(client().putBlobs(blobs))).toBe('CLIENT_BLOB_MISMATCH');
-    const singles: Uint8Array[] = [];
-    server.on('POST /v1/blob-sets', (request, response) => {
-      sets += 1;
-      says({ ...problem, code: 'API_NOT_FOUND' }, 404)(request, response);
-    });
-    server.on('POST /v1/blobs', async (request, response) => {
-      const bytes = await bodyOf(request);
-      singles.push(new Uint8Array(bytes));
-      says({ cid: formatCid(blobCid(bytes)), bytes: bytes.length })(request, response);
-    });
-    const old = client();
-    expect(await old.putBlobs(blobs)).toEqual(cids);
-    expect(await old.putBlobs(blobs)).toEqual(cids);
-    expect([sets, singles]).toEqual([3, [...blobs, ...blobs].map((bytes) => bytes.slice())]);
   });
 
   test('an upload rethrows an error of its source, and times out if the node stops reading', async () => {

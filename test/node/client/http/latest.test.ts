@@ -1,5 +1,5 @@
 // Goal: a read has the time of its block, and a warning if the block is old or the node is not current.
-// Method: scripted responses of current nodes, and of nodes that lack the new fields.
+// Method: scripted responses of a node.
 import { expect, test } from 'vitest';
 import { freshnessOf } from '../../../../node/api-schema/freshness.ts';
 import { stallMs } from '../../../../node/api-schema/schemas.ts';
@@ -27,15 +27,21 @@ test.each([
   [{ blockTimeMs: recentMs, staleWarning: null }, 'synced', null],
   [{ blockTimeMs: 1, staleWarning: null }, 'synced', / old$/],
   [{ blockTimeMs: recentMs, staleWarning: 'behind' }, 'synced', /behind/],
-  [{}, 'synced', null],
-  [{}, 'stalled', /not current/],
 ])('an account with %j from a %s node warns of %s', async (fields, sync, pattern) => {
   const { client, warnings } = scene(sync, () =>
-    Response.json({ key: digest, tokens: '1', seats: [], at: 1, ...fields }),
+    Response.json({
+      key: digest,
+      tokens: '1',
+      seats: [],
+      owns: [],
+      bonds: [],
+      entryPrice: '1',
+      at: 1,
+      ...fields,
+    }),
   );
   const staleWarning = pattern && expect.stringMatching(pattern);
   expect(await client.account(key)).toMatchObject({
-    blockTimeMs: recentMs,
     ...fields,
     staleWarning,
   });

@@ -145,9 +145,9 @@ test.each([
       ...noProofs,
       status: async () => {
         height += growth;
-        return { final: { timeMs: 1, height }, openJobs: 0 };
+        return { final: { timeMs: 1, height }, rules: 1, transactionPrice: '1' };
       },
-      account: async () => ({ tokens: '1', seats: [] }),
+      account: async () => ({ tokens: '1', seats: [], entryPrice: '1' }),
       ...{ genesis: async () => genesisOf(2), submitTransaction: fate, transaction: fate },
     } as unknown as Client;
     const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;

@@ -137,36 +137,32 @@ describe('a gateway over HTTP', () => {
     expect(await gateway().putList(entries, signal)).toEqual(listBlob(entries).cid);
   });
 
-  test.each([false, true])(
-    'uploads only missing blobs, unless the node is an older release: %s',
-    async (isOld) => {
-      let sent = 0;
-      const counting: Fetch = async (url, init) => {
-        if (isOld && url.includes('-checks')) return fetch(`${url}-unknown`, init);
-        sent += init.body instanceof Uint8Array ? init.body.length : 0;
-        return fetch(url, init);
-      };
-      const client = createClient({ url: api.address, token, fetch: counting });
-      const counted = await remoteGateway(client, { files, signal });
-      const large = randomBytes(300_000);
-      const small = Array.from({ length: 30 }, () => randomBytes(10_000));
-      const cids = [large, ...small].map(blobCid);
-      expect(await counted.lacking(cids, signal)).toEqual(cids);
-      await counted.putBlob(large, signal);
-      await counted.putBlobs(small.slice(1), signal);
-      expect(await counted.lacking(cids, signal)).toEqual(isOld ? cids : [cids[1]]);
-      sent = 0;
-      const again = [
-        await counted.putBlob(large, signal),
-        ...(await counted.putBlobs(small, signal)),
-      ];
-      expect(again).toEqual(cids);
-      expect(Math.floor(sent / 10_000)).toBe(isOld ? 60 : 1);
-      expect(await nodes[0]!.blobs.has(cids[1]!)).toBe(true);
-      const refusal = await counted.storeRefusal(['s3://lake/a'], new Uint8Array(32), signal);
-      expect(refusal).toMatch(isOld ? /older release/ : /no \[\[stores/);
-    },
-  );
+  test('uploads only missing blobs', async () => {
+    let sent = 0;
+    const counting: Fetch = async (url, init) => {
+      sent += init.body instanceof Uint8Array ? init.body.length : 0;
+      return fetch(url, init);
+    };
+    const client = createClient({ url: api.address, token, fetch: counting });
+    const counted = await remoteGateway(client, { files, signal });
+    const large = randomBytes(300_000);
+    const small = Array.from({ length: 30 }, () => randomBytes(10_000));
+    const cids = [large, ...small].map(blobCid);
+    expect(await counted.lacking(cids, signal)).toEqual(cids);
+    await counted.putBlob(large, signal);
+    await counted.putBlobs(small.slice(1), signal);
+    expect(await counted.lacking(cids, signal)).toEqual([cids[1]]);
+    sent = 0;
+    const again = [
+      await counted.putBlob(large, signal),
+      ...(await counted.putBlobs(small, signal)),
+    ];
+    expect(again).toEqual(cids);
+    expect(Math.floor(sent / 10_000)).toBe(1);
+    expect(await nodes[0]!.blobs.has(cids[1]!)).toBe(true);
+    const refusal = await counted.storeRefusal(['s3://lake/a'], new Uint8Array(32), signal);
+    expect(refusal).toMatch(/no \[\[stores/);
+  });
 
   test('uploads an input item by item, in order, with limited concurrency', async () => {
     const { bytes: program, manifest } = (await options()).program;

@@ -22,6 +22,7 @@ import {
   verify,
 } from '../../../../node/client/index.ts';
 import { localNode } from '../../../../node/embedded/local-node.ts';
+import { currentVersions, numberedVersions } from '../../../../node/engines/sql/features.ts';
 import { folderFiles } from '../../../../node/program/files.ts';
 import { eightByteProgram } from '../../../fixtures/programs/lawless.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
@@ -138,11 +139,10 @@ test(
     const book = put('books/a.xlsx', workbook({ S: [['x'], ['1.1'], ['1.10']] }));
     const environment = { ANWANSI_DATA_DIR: on.dataDir! };
     await runWords(dataSetCommands, ['data', 'add', 'books', book], { environment });
-    const groups = async (file: string, version: { sqlVersion?: 2 } = {}) => {
+    const groups = async (file: string) => {
       const updates: JobUpdate[] = [];
       const { rows, jobs } = await sql('select x, count(*) from books group by x', {
         ...on,
-        ...version,
         data: 'books',
         since: join(folder, file),
         onProgress: (update) => void updates.push(update),
@@ -152,11 +152,13 @@ test(
       );
       return { rows: rows.length, jobs: jobs.length, isWarned };
     };
-    expect(await groups('old.receipts', { sqlVersion: 2 })).toEqual({
-      rows: 1,
-      jobs: 1,
-      isWarned: false,
-    });
+    // No command can start such a file anymore, so this run pretends to be an earlier release.
+    const current = { ...currentVersions };
+    Object.assign(currentVersions, numberedVersions(2));
+    const begun = await groups('old.receipts').finally(() =>
+      Object.assign(currentVersions, current),
+    );
+    expect(begun).toEqual({ rows: 1, jobs: 1, isWarned: true });
     expect(await groups('new.receipts')).toEqual({ rows: 2, jobs: 1, isWarned: false });
     expect(await groups('old.receipts')).toEqual({ rows: 1, jobs: 0, isWarned: true });
   },

@@ -52,7 +52,11 @@ async function scene(rule: Ruling = taken, signal?: AbortSignal, proves = true) 
     ...noProofs,
     ...(proves && { expiryProof: async (signed: SignedNonce) => chain.prove(signed) }),
     genesis: async () => genesis,
-    status: async () => ({ final: { timeMs: 1, height: 1 }, openJobs: 0 }),
+    status: async () => ({
+      final: { timeMs: 1, height: 1 },
+      rules: genesis.version,
+      transactionPrice: '1',
+    }),
     state: async (key: Uint8Array) => {
       asked.state++;
       const entry = { value: jsonValue(0, [held.capability]), deposit: 0n, envelope: null };

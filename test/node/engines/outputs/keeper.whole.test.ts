@@ -93,18 +93,18 @@ test.each<[string, number, (item: number) => number, Measured, number]>([
 });
 
 test('a job whose outputs cannot be kept is rejected before payment', async () => {
-  const tried = (items: number, subtasks: number, isKept: boolean, name = 'a') =>
+  const tried = async (items: number, subtasks: number, isKept: boolean, name = 'a') =>
     refuseUnkept(
       {
         program: { bytes: kept },
         input: { files: Array(items).fill(memoryFile(name, new Uint8Array())) },
-        keepsOutputs: async () => isKept,
+        fetchesOutputs: isKept,
       },
       { measured: measuredOf(mebi, mebi), items, inputBytes: items * mebi, subtasks },
     );
   await tried(16, 1, false);
   await tried(17, 17, true);
-  await expect(tried(17, 17, false)).rejects.toThrow('too old');
+  await expect(tried(17, 17, false)).rejects.toMatchObject({ code: 'RESULT_TOO_LARGE' });
   await expect(tried(40, 2, true)).rejects.toThrow('each of its 2 subtasks');
   await expect(tried(20_000, 20_000, true, 'n'.repeat(900))).rejects.toThrow('only the paths');
 });

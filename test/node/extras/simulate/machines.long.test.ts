@@ -191,7 +191,14 @@ test("a machine's message waits for a crashed host, which can then answer it", a
 });
 
 test('the script in the manual prints the documented output', async () => {
-  await node(join(packageRoot, 'node/anwansi.mjs'), 'program', 'new', 'counter', '--machine');
+  await node(
+    join(packageRoot, 'node/anwansi.mjs'),
+    'program',
+    'new',
+    'counter',
+    '--template',
+    'machine',
+  );
   const page = 'docs/extras/simulator.md';
   writeFileSync(join(directory, 'visits.mjs'), codeBlock(page, 'js'));
   expect(await node('visits.mjs')).toBe(codeBlock(page, 'text'));

@@ -22,7 +22,7 @@ function answer(agent: string, rules: number, method: 'get' | 'post' = 'get'): P
 }
 
 test.each([
-  ['anwansi-python', 7],
+  ['anwansi-python (rules 6)', 7],
   ['anwansi-python (rules 7)', 8],
 ])('%s is asked to upgrade under rules %i', async (agent, rules) => {
   const response = await answer(agent, rules);
@@ -35,10 +35,9 @@ test.each([
 });
 
 test.each([
-  ['anwansi-python', 6, 'get'],
   ['anwansi-python (rules 7)', 7, 'get'],
   ['node', 7, 'get'],
-  ['anwansi-python', 7, 'post'],
+  ['anwansi-python (rules 6)', 7, 'post'],
 ] as const)('%s is served under rules %i for %s', async (agent, rules, method) => {
   expect((await answer(agent, rules, method)).status).toBe(200);
 });

@@ -83,15 +83,6 @@ describe.skipIf(lacksNats)('a fleet', () => {
     expect((await streams.info(name)).state.messages).toBe(1);
   });
 
-  test('replaces the stream of an older node, which has no description', async () => {
-    const connection = await connect(await server());
-    const { streams } = await createStream(connection, queueOptions);
-    await streams.update('TASKS', { description: '' });
-    await connection.request('task.1', 'data', { timeout: 20_000 });
-    await createStream(connection, queueOptions);
-    expect((await streams.info('TASKS')).state.messages).toBe(0);
-  });
-
   test('continues when the cluster loses the leader of the queue', async () => {
     const nats = await server();
     await nats.server().kill();

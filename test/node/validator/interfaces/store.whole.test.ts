@@ -99,23 +99,6 @@ test('a database of another network or schema is refused, and the error says whi
   });
 });
 
-test('a store that requires page differences gets a schema that release 0.4 refuses', async () => {
-  const directory = await folder();
-  const schemaAfter = async (act: (store: Store) => unknown): Promise<number> => {
-    const store = await openLevelStore({ directory, network });
-    await act(store);
-    await store.close();
-    const raw = new ClassicLevel<Buffer, Buffer>(directory, {
-      keyEncoding: 'buffer',
-      valueEncoding: 'buffer',
-    });
-    return (await raw.get(Buffer.of(0)).finally(() => raw.close()))!.readUInt32BE();
-  };
-  expect(await schemaAfter(() => {})).toBe(3);
-  expect(await schemaAfter((store) => store.requireDifferences!())).toBe(4);
-  expect(await schemaAfter(() => {})).toBe(4);
-});
-
 test('a foreign or damaged database is refused', async () => {
   const foreign = await folder();
   const raw = new ClassicLevel(foreign);

@@ -68,13 +68,18 @@ test('a peer that requests more than one frame of messages gets them all and sta
   expect(twin.heard).toEqual([]);
 });
 
-test('the author field is stripped before a message is cached and forwarded', async () => {
-  const pass = async (prepare: (inside: Inside) => void) => {
+test('a message is cached without its frame, and rejected if it has an author', async () => {
+  const pass = async (fields: Partial<RawMessage>) => {
     const [sender, relay, hearer] = [await bare(), await bare(), await bare()];
     const [from, inside, to] = [sender, relay, hearer].map((host) =>
       insideOf(host.services.pubsub),
     ) as [Inside, Inside, Inside];
-    prepare(inside);
+    screenGossip(inside, {
+      spend: () => true,
+      directTopic: 'direct',
+      takeDirectFrame: leave,
+      isExcessReplay: () => false,
+    });
     const kept: RawMessage[] = [];
     const put = inside.mcache.put.bind(inside.mcache);
     inside.mcache.put = (id, message, valid) => {
@@ -92,24 +97,18 @@ test('the author field is stripped before a message is cached and forwarded', as
       inside.getMeshPeers(topic).includes(hearer.peerId.toString());
     await eventually('all gossip', isReady);
     const data = wrapMessage(0, utf8('one'));
-    const messages = [{ topic, data, from: new Uint8Array(1_900_000) }];
+    const messages = [
+      { topic, data, ...fields },
+      { topic: 'unknown', data: new Uint8Array(1_900_000) },
+    ];
     from.sendRpc(relayId, { subscriptions: [], messages });
     await eventually('it has arrived', () => heard.length + rejected.mock.calls.length > 0);
     return { data, heard, kept, rejectedCount: rejected.mock.calls.length };
   };
-  const { data, heard, kept, rejectedCount } = await pass((inside) =>
-    screenGossip(inside, {
-      spend: () => true,
-      directTopic: 'direct',
-      takeDirectFrame: leave,
-      isExcessReplay: () => false,
-    }),
-  );
+  const { data, heard, kept, rejectedCount } = await pass({});
   expect(Buffer.compare(heard[0]!.data!, data)).toBe(0);
-  expect(heard[0]!.from).toBeUndefined();
   expect([kept[0]!.data!.buffer.byteLength, rejectedCount]).toEqual([data.length, 0]);
-  // The library would penalize a node of 0.1, which relays the field.
-  expect(await pass(leave)).toMatchObject({ heard: [], rejectedCount: 1 });
+  expect(await pass({ from: Uint8Array.of(1) })).toMatchObject({ heard: [], rejectedCount: 1 });
 });
 
 test('incoming gossip is checked in order, and a failed check ends it', async () => {

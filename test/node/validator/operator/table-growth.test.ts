@@ -113,7 +113,6 @@ test('a writer repeats the warning once an hour, without control characters', ()
   const said: string[] = [];
   const warnOfSpace = spaceWarner((warning) => said.push(warning));
   const tableSpace = spaceOf(0, 1_000, null);
-  warnOfSpace({}, 0);
   warnOfSpace({ tableSpace }, 0);
   expect(said).toEqual([]);
   for (const nowMs of [0, 1, hourMs - 1, hourMs])

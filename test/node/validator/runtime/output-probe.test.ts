@@ -1,27 +1,15 @@
-// Goal: a job with large outputs is rejected among old nodes, but not because of a single stranger's
-// claim.
-// Method: the node queries fake peers that answer as old and new nodes do.
+// Goal: a node answers the probe by which a node of release 0.8 decides whether its peers keep outputs.
+// Method: ask the blobs that a node without any outputs serves, for the probe's key and for another one.
 import { expect, test } from 'vitest';
-import { encodeBlobAnswer } from '../../../../node/validator/network/fetch/blob-codec.ts';
-import { nodeOutputs } from '../../../../node/validator/runtime/outputs.ts';
+import { servedBlobs } from '../../../../node/validator/runtime/outputs.ts';
+import { outputKey } from '../../../../node/validator/storage/blobs/kept-outputs.ts';
+import { rawCid } from '../../../../protocol/merkle/cid.ts';
 
-test.each([
-  ['', true],
-  ['a b c', true],
-  ['a b old', false],
-  ['a b c old', true],
-  ['a b a/old b/old', true],
-])('among the peers "%s", outputs are kept: %s', async (names, areKept) => {
-  const network = {
-    peers: () => names.split(' ').filter(Boolean),
-    request: async (peer: string) =>
-      encodeBlobAnswer(
-        peer.endsWith('old') ? { kind: 'absent' } : { kind: 'piece', bytes: Uint8Array.of(1) },
-      ),
-  };
-  const outputs = nodeOutputs(
-    { network } as unknown as Parameters<typeof nodeOutputs>[0],
-    async () => new Map(),
-  );
-  expect(await outputs.areKept(new AbortController().signal)).toBe(areKept);
+test('only the key of the probe is answered without a stored output', async () => {
+  const deps = { blobs: {}, outputs: { find: () => null } };
+  const { manifest } = servedBlobs(deps as unknown as Parameters<typeof servedBlobs>[0]);
+  const keyOf = (byte: number) =>
+    rawCid(outputKey(new Uint8Array(32).fill(byte), new Uint8Array(32)));
+  expect(await manifest(keyOf(0))).toEqual(keyOf(0));
+  expect(await manifest(keyOf(1))).toBeNull();
 });

@@ -58,7 +58,7 @@ test('each kind of failure returns its code and leaves the state unchanged', asy
   };
   const write = (file: string, text: string) =>
     writeFileSync(join(directory, 'unruly', file), text);
-  await run('program new unruly --lang ts --machine');
+  await run('program new unruly --lang ts --template machine');
   write('source/program.ts', source);
   write('tests/adding.input', dialogue.map(([message]) => message).join('\n'));
   write('tests/adding.expected', dialogue.map(([, answer]) => answer).join('\n'));

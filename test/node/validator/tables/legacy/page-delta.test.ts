@@ -3,13 +3,11 @@
 // Method: seeded edits and arbitrary bytes; answers that are changed at every byte; a peer that refuses.
 import { expect, test } from 'vitest';
 import { answerBytesMax } from '../../../../../node/validator/network/requests/relay-quota.ts';
-import { holderAsker } from '../../../../../node/validator/tables/ask-holders.ts';
 import {
   applyPageDelta,
   isDeltaOf,
   pageDelta,
 } from '../../../../../node/validator/tables/legacy/page-delta.ts';
-import { pageFetcher } from '../../../../../node/validator/tables/page-store/fetch.ts';
 import {
   answerTableRequest,
   encodeDeltaRequest,
@@ -105,24 +103,4 @@ test('a request has 1 to 24 pairs of digests, and a relay reserves room for each
   for (const body of [request(0), request(25), request(2).subarray(0, -32), Uint8Array.of(6)])
     await expect(answer(body)).rejects.toMatchObject({ code: 'CODEC_SHAPE' });
   expect(answerBytesMax('blob', request(3))).toBe(1_024 + 3 * 256 * 1_024);
-});
-
-test('a peer that refuses deltas is asked for whole pages at once, and from then on', async () => {
-  const kinds: number[] = [];
-  const askHolders = holderAsker(
-    {
-      peers: () => ['old'],
-      request: (_peer, _protocol, body) => {
-        kinds.push(body[0]!);
-        return body[0] === 6 ? Promise.reject(new Error('refused')) : answer(body);
-      },
-    },
-    async () => new Map([['old', null]]),
-  );
-  const fetch = pageFetcher(askHolders);
-  const { signal } = new AbortController();
-  const wanted = { table, cids: [page.cid], bases: [base], fetchTimeoutMs: 0, signal };
-  for (const _ of [1, 2])
-    expect(await fetch({ ...wanted, holders: new Set() })).toEqual([page.bytes]);
-  expect(kinds).toEqual([6, 3, 3]);
 });

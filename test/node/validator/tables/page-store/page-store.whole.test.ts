@@ -435,15 +435,12 @@ test.each([1, 2])(
   async (seed) => {
     const random = chance(seed, 'differences');
     const directory = newFolder();
-    const requireDifferences = vi.fn(async () => {});
     const retiredBytesMax = seed === 1 ? 2 ** 30 : 400_000;
-    const reopen = () =>
-      storeAt(directory, undefined, 65_536, { requireDifferences, retiredBytesMax });
+    const reopen = () => storeAt(directory, undefined, 65_536, { retiredBytesMax });
     const { pages, change } = changingTable(600);
     const versions: (readonly StoredPage[])[] = [];
     let pageStore = await reopen();
     await pageStore.put(table, pages, { isHeld: true });
-    expect(requireDifferences).not.toHaveBeenCalled();
     const before = diskBytes(directory);
     for (let turn = 0; turn < 80; turn++) {
       versions.push([...pages]);
@@ -453,9 +450,7 @@ test.each([1, 2])(
     }
     expect(diskBytes(directory) - before).toBeLessThan((80 * 4 * pages[0]!.bytes.length) / 10);
     await pageStore.close();
-    requireDifferences.mockClear();
     pageStore = await reopen();
-    expect(requireDifferences).toHaveBeenCalled();
     expect(pageStore.bytes(table).held).toBe(
       pages.reduce((sum, { bytes }) => sum + bytes.length, 0),
     );
