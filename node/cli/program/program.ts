@@ -9,7 +9,7 @@ import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { builtModule, setAside } from '../../authoring/build-stamp.ts';
 import { isDefinitionTemplate } from '../../authoring/definition-project.ts';
 import { hasAssemblyScript } from '../../authoring/languages/assemblyscript.ts';
-import { isJavaScript, languageNames, languages } from '../../authoring/languages/languages.ts';
+import { languageNames, languages } from '../../authoring/languages/languages.ts';
 import { testLaws } from '../../authoring/laws-test.ts';
 import { bundledProgram } from '../../authoring/load-program.ts';
 import { testMachine } from '../../authoring/machine-test.ts';
@@ -20,7 +20,6 @@ import { sandboxProgram } from '../../authoring/workspace.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { systemReason } from '../../base/system-error.ts';
 import { plainText, shellWord } from '../../base/text.ts';
-import { isDefinitionProgram } from '../../program/kind.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes } from '../frame/error.ts';
@@ -93,15 +92,6 @@ export const programNew = defineCommand({
   },
 });
 
-const upgradeNote =
-  'program.json names no runtime, so this build uses runtime 1 and keeps its id. That runtime silently ' +
-  'drops asynchronous work, and changes values such as dates. To make those errors, add "runtime": 3, ' +
-  'which gives the program a new id. "runtime": 1 hides this note.';
-
-const definitionNote =
-  'runtime 2 lets a schema change stored rows, reads old rows without their defaults, and lets large ' +
-  'events or replies block later calls. "runtime": 3 in program.json fixes that, and gives the program a new id.';
-
 export const programBuild = defineCommand({
   name: 'program build',
   summary: 'Build a program and check that a network would admit it.',
@@ -113,7 +103,7 @@ export const programBuild = defineCommand({
   run: async (context, { folder }) => {
     const { output, signal } = context;
     const project = await openProject(folder);
-    const { recipe, target } = project;
+    const { target } = project;
     const bytes = await buildProject(context, project, async (error) => {
       const isToolless =
         error instanceof ProtocolError &&
@@ -123,8 +113,6 @@ export const programBuild = defineCommand({
       else if (aside !== null)
         output.warn(`the program from an earlier build was renamed to ${aside}`);
     });
-    if (isJavaScript(recipe.language) && recipe.runtime === undefined) output.note(upgradeNote);
-    if (recipe.runtime === 2 && isDefinitionProgram(bytes)) output.note(definitionNote);
     const cid = formatCid(blobCid(bytes));
     output.note(`${bytes.length} bytes, ${cid}`);
     output.result({ file: target, bytes: bytes.length, cid }, target);
