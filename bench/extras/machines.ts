@@ -4,7 +4,6 @@ import { nativeKeys } from '../../node/base/crypto.ts';
 import { type MachineAccount, openAccount } from '../../node/client/machines/machines.ts';
 import { localNode } from '../../node/embedded/local-node.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules } from '../../protocol/versions.ts';
 import { buildMachine } from '../../test/support/machines/programs.ts';
 import { primesJob, runJob } from '../jobs/job.ts';
 import type { Benchmark, Effort, Row } from '../support/benchmark.ts';
@@ -17,7 +16,7 @@ async function run(effort: Effort): Promise<readonly Row[]> {
   const counter = await buildMachine('programs/templates/machine/source');
   const rows: Row[] = [];
   for (const seats of [4, 7]) {
-    const network = await startMeasured({ seats, rules: defaultRules });
+    const network = await startMeasured({ seats });
     try {
       const account = await openAccount({
         node: localNode(network).node,

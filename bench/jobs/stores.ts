@@ -55,7 +55,7 @@ async function withNodes<T>(
   use: (fleet: Fleet, place: Place) => Promise<T>,
 ): Promise<T> {
   const place = newPlace();
-  const fleet = await startFleet(seats.length, { rules: 2, started: [] });
+  const fleet = await startFleet(seats.length, { started: [] });
   const { NODE_OPTIONS: before = '' } = process.env;
   try {
     const accounts = fleet.layout.genesis.accounts.map(({ key }) => hex(key));

@@ -1,4 +1,4 @@
-/** Build the blocks that rules 4 admit and that take longest, and measure how long they take to apply. */
+/** Build the blocks that the rules admit and that take longest, and measure how long they take to apply. */
 import { nativeKeys, nativeSuite } from '../../node/base/crypto.ts';
 import { installHashes } from '../../node/validator/runtime/hashes.ts';
 import { offerSeat } from '../../protocol/account/seat.ts';
@@ -17,6 +17,7 @@ import {
   plainMessage,
   type Update,
 } from '../../protocol/machine/value.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { signedTransfer } from '../../test/support/ledger/transactions.ts';
 import { smallProgram, type WorldKeys } from '../../test/support/ledger/world.ts';
 import { builtIn, idle, logging, MachineWorld } from '../../test/support/machines/world.ts';
@@ -202,7 +203,7 @@ function floodRow(name: string, seats: number, flood: Flood, runs: number): Row 
   const world = new MachineWorld(
     seats,
     1,
-    { version: 4, leastFee: 1n, epochMs: 10 ** 9, leastBond: 1n },
+    { version: defaultRules, leastFee: 1n, epochMs: 10 ** 9, leastBond: 1n },
     keys,
   );
   const cursor = new StateCursor(world.tip.map);

@@ -14,7 +14,6 @@ import { type Digest, signedMessage } from '../../protocol/index.ts';
 import { jobCodec, type SignedJob } from '../../protocol/job/job.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { descendants } from '../../test/support/cli/anwansi-process.ts';
-import { importFrom, pathIn } from './import-from.ts';
 import { childrenCpu } from './measure.ts';
 
 const accounts = Array.from({ length: 10 }, (_, at) => nativeKeys(devAccountSeed(at)));
@@ -47,21 +46,13 @@ type Validators = Pick<Checkout, 'stop'> & {
   readonly directory: string;
 };
 
-/**
- * @param rules - Default: the checkout's own default.
- * @param preload - A module that each process imports first.
- */
-export async function startValidators(
-  root: string,
-  rules?: number,
-  count = 4,
-  preload?: URL,
-): Promise<Validators> {
+/** @param preload - A module that each process imports first. */
+export async function startValidators(root: string, count = 4, preload?: URL): Promise<Validators> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
   for (let left = 10 * count; left > 0; left--) await freePort();
-  const words = `dev --processes --nodes ${count}${rules ? ` --rules ${rules}` : ''} --epoch 60min --api-port ${port + 2}`;
+  const words = `dev --processes --nodes ${count} --epoch 60min --api-port ${port + 2}`;
   const env = { ...process.env };
   if (preload) env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} --import ${preload}`;
   const dev = spawn(
@@ -93,15 +84,11 @@ export async function startValidators(
 
 /** @param root - A folder in which `npm ci` has run. */
 export async function startCheckout(root: string): Promise<Checkout> {
-  // Machines need rules 3, which 4a8ff12 knows but does not choose.
-  const { defaultRules = 0 } = await importFrom(root, 'protocol/versions.ts');
-  const { urls, pid: parent, stop } = await startValidators(root, Math.max(3, defaultRules));
+  const { urls, pid: parent, stop } = await startValidators(root);
   try {
     const entry = await clientEntryOf(root);
     const nodes = urls.map((url) => entry.createClient({ url }));
-    const program = new Uint8Array(
-      await readFile(pathIn(root, 'programs/jobs/primes/primes.wasm')),
-    );
+    const program = new Uint8Array(await readFile(join(root, 'programs/jobs/primes/primes.wasm')));
     return {
       job: await jobCopier(entry, nodes, { program, params: { from: 0, to: 1_000 } }),
       account: await entry.openAccount({ node: nodes[0]!, keys: accounts[1]! }),

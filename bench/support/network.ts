@@ -19,8 +19,6 @@ export type MeasuredOptions = {
   readonly seats: number;
   /** Milliseconds that anything takes from one node to another, on top of what it takes anyway. */
   readonly oneWayMs?: number;
-  /** Version of the network's rules; the default rules if it is left out. */
-  readonly rules?: number;
   /** Seats that say nothing. */
   readonly silent?: number;
 };
@@ -28,12 +26,11 @@ export type MeasuredOptions = {
 export function startMeasured({
   seats,
   oneWayMs = 0,
-  rules = defaultRules,
   silent = 0,
 }: MeasuredOptions): Promise<MeasuredNetwork> {
   return startEmbedded({
     seats,
-    rules,
+    rules: defaultRules,
     faulty: silent,
     fault: silent > 0 ? 'silent' : null,
     nonce: randomBytes(32),

@@ -9,8 +9,6 @@ import { openAccounts, type WriterAccounts } from './writer-tables.ts';
 export type SiteVersions = {
   readonly name: string;
   readonly root: string;
-  readonly rules: number;
-  readonly runtime: number;
 };
 export type DefinitionSite = SiteVersions &
   WriterAccounts & { readonly url: string; readonly pid: number; readonly directory: string };
@@ -22,8 +20,8 @@ export async function openDefinitionSite(
   cleanup: (() => unknown)[],
   { count, preload }: { readonly count?: number; readonly preload?: URL } = {},
 ): Promise<DefinitionSite> {
-  const { root, rules } = versions;
-  const { urls, stop, pid, directory } = await startValidators(root, rules, count, preload);
+  const { root } = versions;
+  const { urls, stop, pid, directory } = await startValidators(root, count, preload);
   cleanup.push(stop);
   return {
     ...versions,
@@ -36,7 +34,7 @@ export async function openDefinitionSite(
 
 /** @param folder - Has the definition's `program.ts`. */
 export async function buildDefinition(
-  { root, runtime }: Pick<SiteVersions, 'root' | 'runtime'>,
+  { root }: Pick<SiteVersions, 'root'>,
   name: string,
   folder: string,
 ): Promise<Uint8Array> {
@@ -45,7 +43,8 @@ export async function buildDefinition(
     name,
     version: '1',
     language: 'ts',
-    runtime,
+    // Release 0.8 needs this field.
+    runtime: 3,
     cut: { kind: 'lines' },
     sources: [folder],
     entry: 'program.ts',

@@ -1,10 +1,9 @@
 /**
- * Measures rules 7 against the release in `BENCH_RELEASED`, and with one faulty validator against none.
+ * Measures one faulty validator against none, and this checkout against the release in `BENCH_RELEASED`, if set.
  *
  * Each round starts a network of this checkout and then one of the release, and only one runs at a time. Both
  * get the same warm-up. The last validator of this checkout then lies, is stalled, and is killed, in that
- * order. Writers use only the other three. Payments and bulk operations have their own networks, which
- * take turns.
+ * order. Writers use only the other three. Bulk operations have their own networks, which take turns.
  */
 import { resolve } from 'node:path';
 import { wait } from '../../node/base/async.ts';
@@ -12,13 +11,12 @@ import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import { keepUp, rateOf } from '../network/load.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
 import { formatNumber } from '../support/markdown-table.ts';
-import { childrenCpu, paired } from '../support/measure.ts';
+import { childrenCpu, paired, spread } from '../support/measure.ts';
 import { alternate } from './large-tables.ts';
 import { withCleanup } from './mirror.ts';
 import { alone, atRate } from './quiet.ts';
 import { openQuietSite, type QuietSite } from './quiet-site.ts';
-import { type SiteName, sitePool, type TableSite } from './table-sites.ts';
-import type { TableShape } from './writer-tables.ts';
+import { sitePool, type TableSite } from './table-sites.ts';
 
 const phaseMs = Number(process.env.BENCH_ROUND_MS ?? 3_000);
 const rowCount = Number(process.env.BENCH_ROWS ?? 100_000);
@@ -42,7 +40,7 @@ const faults = ['lying', 'stalled', 'killed'] as const;
 
 const unitOf = (what: string): string => (what.endsWith(names.rate) ? '/s' : 'ms');
 
-async function measureRound(name: string, root: string, rules: number): Promise<RoundFigures> {
+async function measureRound(name: string, root: string): Promise<RoundFigures> {
   const figures: RoundFigures = new Map();
   const note = (what: string, value: number): void => {
     figures.set(what, value);
@@ -57,7 +55,7 @@ async function measureRound(name: string, root: string, rules: number): Promise<
   };
   await withCleanup(async (cleanup) => {
     const hasFaults = root === packageRoot;
-    const site = await openQuietSite(root, cleanup, { rules, mayLie: hasFaults });
+    const site = await openQuietSite(root, cleanup, { mayLie: hasFaults });
     // For the compilers of the validators and of their sandboxes.
     await keepUp(flight / 4, phaseMs, site.sendPacked);
     for (const act of [site.sendSigned, site.send]) await keepUp(1, phaseMs, act);
@@ -81,61 +79,35 @@ function rowsOf(own: readonly RoundFigures[], released: readonly RoundFigures[])
     rounds.map((figures) => figures.get(what)!);
   return [...own[0]!.keys()].map((what) => {
     const healthy = what.endsWith(names.rate) ? names.rate : names.ten;
-    const peer = released[0]!.has(what)
-      ? { name: 'the release', values: column(released, what) }
-      : { name: 'no fault', values: column(own, healthy) };
+    const isFaulty = faults.some((fault) => what.startsWith(`one ${fault}`));
+    if (!isFaulty && released.length === 0)
+      return { what, unit: unitOf(what), figure: spread(column(own, what)) };
+    const peer = isFaulty
+      ? { name: 'no fault', values: column(own, healthy) }
+      : { name: 'the release', values: column(released, what) };
     return paired(what, unitOf(what), column(own, what), peer);
   });
 }
 
-type SiteComparison = {
-  readonly what: string;
-  readonly unit: string;
-  readonly name: SiteName;
-  readonly shape: TableShape;
-  readonly seats: number;
-  readonly measure: (site: TableSite) => Promise<number>;
-};
+async function bulkCpuMs({ bulk, stored, pid }: TableSite): Promise<number> {
+  const before = childrenCpu(pid).allMs;
+  await bulk(rowCount / 10);
+  // Asking all holders has a cost of its own, so it comes after the measurement.
+  await wait(phaseMs / 3);
+  const usedMs = childrenCpu(pid).allMs - before;
+  await stored();
+  return usedMs;
+}
 
-const comparisons: readonly SiteComparison[] = [
-  {
-    what: 'rules 6, payments of `ledger2`: packed rate',
-    unit: '/s',
-    name: 'rules 6',
-    shape: { name: 'ledger2', rowCount },
-    seats: 4,
-    measure: async ({ send, stored }) => {
-      const rate = await rateOf(flight, phaseMs, send);
-      await stored();
-      return rate;
-    },
-  },
-  {
-    what: `a bulk operation of ${formatNumber(rowCount / 10)} transfers on ${bulkSeats} validators: processor time`,
-    unit: 'ms',
-    name: 'format 2',
-    shape: { name: 'bank', rowCount: rowCount / 10 },
-    seats: bulkSeats,
-    measure: async ({ bulk, stored, pid }) => {
-      const before = childrenCpu(pid).allMs;
-      await bulk(rowCount / 10);
-      // Asking all holders has a cost of its own, so it comes after the measurement.
-      await wait(phaseMs / 3);
-      const usedMs = childrenCpu(pid).allMs - before;
-      await stored();
-      return usedMs;
-    },
-  },
-];
-
-async function compareSites(comparison: SiteComparison, runs: number): Promise<Row[]> {
-  const { what, unit, name, shape, seats, measure } = comparison;
+async function bulkRows(runs: number): Promise<Row[]> {
+  const what = `a bulk operation of ${formatNumber(rowCount / 10)} transfers on ${bulkSeats} validators: processor time`;
+  const shape = { name: 'bank', rowCount: rowCount / 10 } as const;
   const pool = sitePool();
   try {
-    const sites = await pool.open([name, 'the release'], shape, seats);
-    for (const site of sites) await measure(site);
-    const contenders = sites.map((site) => ({ name: site.name, measure: () => measure(site) }));
-    const rows = await alternate(what, unit, runs, contenders);
+    const sites = await pool.open(['format 2', 'the release'], shape, bulkSeats);
+    for (const site of sites) await bulkCpuMs(site);
+    const contenders = sites.map((site) => ({ name: site.name, measure: () => bulkCpuMs(site) }));
+    const rows = await alternate(what, 'ms', runs, contenders);
     for (const { check } of sites) await check();
     return rows;
   } finally {
@@ -145,25 +117,24 @@ async function compareSites(comparison: SiteComparison, runs: number): Promise<R
 
 export const faultyValidator: Benchmark = {
   name: 'faults',
-  question: 'How fast are rules 7, and what does a faulty validator cost?',
+  question: 'What does a faulty validator cost?',
   run: async (effort) => {
     const release = process.env.BENCH_RELEASED;
-    if (!release) throw new Error('set BENCH_RELEASED to a checkout of release 0.7');
     const own: RoundFigures[] = [];
     const released: RoundFigures[] = [];
     for (let round = 1; round <= effort.runs(5); round++) {
-      own.push(await measureRound(`round ${round}, rules 7`, packageRoot, 7));
-      released.push(await measureRound(`round ${round}, the release`, resolve(release), 6));
+      own.push(await measureRound(`round ${round}, this checkout`, packageRoot));
+      if (release)
+        released.push(await measureRound(`round ${round}, the release`, resolve(release)));
     }
     const rows = rowsOf(own, released);
     // A failure here must not lose the rounds above.
-    for (const comparison of comparisons)
-      try {
-        rows.push(...(await compareSites(comparison, effort.runs(5))));
-      } catch (error) {
-        console.error(`${comparison.what} failed:`, error);
-        process.exitCode = 1;
-      }
+    try {
+      rows.push(...(await bulkRows(effort.runs(5))));
+    } catch (error) {
+      console.error('the bulk operation failed:', error);
+      process.exitCode = 1;
+    }
     return rows;
   },
 };

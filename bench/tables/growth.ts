@@ -17,7 +17,6 @@ import { networkId } from '../../protocol/ledger/genesis.ts';
 import { emptyMap } from '../../protocol/merkle/map.ts';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
-import { importFrom } from '../support/import-from.ts';
 import { paired, spread } from '../support/measure.ts';
 import { type DefinitionSite, openDefinitionSite, type SiteVersions } from './definition-site.ts';
 import { withCleanup } from './mirror.ts';
@@ -145,18 +144,14 @@ async function rowsAt(sites: readonly Site[], rate: number, runs: number): Promi
     });
 }
 
-/** The goal is to keep at most 0.6 of the release's bytes at ten payments a second. */
 export const growth: Benchmark = {
   name: 'growth',
   question: 'How many bytes does each validator of an archive keep and write?',
   run: (effort) =>
     withCleanup(async (cleanup) => {
-      const all: SiteVersions[] = [{ name: 'rules 7', root: packageRoot, rules: 7, runtime: 3 }];
-      if (process.env.BENCH_RELEASED) {
-        const root = resolve(process.env.BENCH_RELEASED);
-        const { defaultRules } = await importFrom(root, 'protocol/versions.ts');
-        all.push({ name: 'the release', root, rules: defaultRules, runtime: 2 });
-      }
+      const all: SiteVersions[] = [{ name: 'rules 7', root: packageRoot }];
+      const released = process.env.BENCH_RELEASED;
+      if (released) all.push({ name: 'the release', root: resolve(released) });
       const sites: Site[] = [];
       for (const versions of all) {
         const opened = await openDefinitionSite(versions, cleanup);

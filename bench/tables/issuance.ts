@@ -73,7 +73,6 @@ async function measure(url: string, pid: number): Promise<Row[]> {
   const meters = generate<SolarMeter>('meters', hex(keys.publicKey));
   await tables.create(table, {
     program: await buildExample('certificates'),
-    tableFormat: 2,
     separator: '/',
     rows: [
       ...meters.map(({ key, message }) => ({ key, value: { ...message, lastDay: '' } })),

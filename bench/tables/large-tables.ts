@@ -9,9 +9,7 @@ import { memoryMb } from '../support/checkout.ts';
 import { formatNumber } from '../support/markdown-table.ts';
 import { childrenCpu, paired, spread, take } from '../support/measure.ts';
 import { startMirror, withCleanup } from './mirror.ts';
-import { tableRows } from './table-network.ts';
 import {
-  releaseHasTries,
   type SiteName,
   type SitePool,
   sitePool,
@@ -23,6 +21,7 @@ import {
   openBenchReplicas,
   openingCents,
   type TableShape,
+  tableRows,
 } from './writer-tables.ts';
 
 export const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
@@ -33,12 +32,11 @@ export const seatCounts = (process.env.BENCH_SEATS ?? '4,7,16').split(',').map(N
 const bank = (rowCount: number): TableShape => ({ name: 'bank', rowCount });
 const smallBank = bank(Math.min(10_000, tableRows));
 const largeBank = bank(tableRows);
-const ledger: TableShape = {
-  name: 'ledger',
+const ledger2: TableShape = {
+  name: 'ledger2',
   rowCount: tableRows / 10,
   historyCount: tableRows - tableRows / 10,
 };
-const ledger2: TableShape = { ...ledger, name: 'ledger2' };
 const rowsText = `${formatNumber(tableRows)} rows`;
 
 type Contender = { readonly name: string; readonly measure: () => Promise<number> };
@@ -84,12 +82,7 @@ async function transferRate(site: TableSite, count = flight, ms = roundMs): Prom
 }
 
 /** A short run for the compiler, and for the writers to learn the size of an order. */
-const warmUp = (site: TableSite): Promise<number> =>
-  transferRate(
-    site,
-    flight / (site.name === 'the release' && !releaseHasTries ? 64 : 4),
-    roundMs / 2,
-  );
+const warmUp = (site: TableSite): Promise<number> => transferRate(site, flight / 4, roundMs / 2);
 
 const own = sitePool();
 
@@ -103,13 +96,6 @@ const signedBlocks = ({ block }: BenchReplicas): Contender => ({
   measure: async () => flight * (await rateOf(1, roundMs / 2, () => block(flight, 'block'))),
 });
 
-function releaseFlights({ name }: TableShape): readonly number[] {
-  // The full load can overload 0.6, which would exaggerate the gain.
-  if (releaseHasTries) return [flight, flight / 4];
-  // A group of 0.5 holds at most about 100 or 4,000 transfers, so more would only wait.
-  return [Math.min(flight, name === 'ledger' ? 512 : 4_096)];
-}
-
 async function againstPeers(pool: SitePool, shape: TableShape, effort: Effort): Promise<Row[]> {
   const what = `\`${shape.name}\`, ${formatNumber(shape.rowCount + (shape.historyCount ?? 0))} rows`;
   const sites = await pool.open(['format 2', 'the release'], shape);
@@ -122,7 +108,7 @@ async function againstPeers(pool: SitePool, shape: TableShape, effort: Effort): 
     const signedBlock = () => replicas.block(signedCount, 'each');
     const rates = await alternate(`${what}: transfers`, '/s', effort.runs(5), [
       withFlight(ours!, flight),
-      ...(release ? releaseFlights(shape).map((count) => withFlight(release, count)) : []),
+      ...(release ? [withFlight(release, flight)] : []),
       {
         name: 'PBFT, a signature each',
         measure: async () => signedCount * (await rateOf(1, roundMs / 2, signedBlock)),
@@ -172,17 +158,6 @@ async function processorRow(seats: number, effort: Effort): Promise<Row> {
   }
 }
 
-/**
- * The load of `writersPayments` on `ledger`. Release 0.5 keeps 512 in flight, because more would only
- * wait.
- */
-export const writersLedger: Benchmark = {
-  name: 'writersLedger',
-  question: 'How many transfers does a large ledger complete?',
-  run: (effort) => againstPeers(own, ledger, effort).finally(own.stop),
-  stopShared: own.stop,
-};
-
 const ledgers = sitePool();
 
 /** PBFT runs the transactions in the same sandbox, and answers their reads from memory. */
@@ -225,32 +200,21 @@ export const writersOverload: Benchmark = {
   stopShared: ledgers.stop,
 };
 
-/**
- * A transfer is one transaction in `ledger2`, and four steps in `ledger`. With a hot account, every
- * transfer pays the same account. The goals are a ratio of at least 1 against `ledger`, where less
- * than 0.7 is a failure, and at most 1.25 against the hot account.
- */
+/** With a hot account, every transfer pays the same account. The goal is a ratio of at most 1.25. */
 export const writersTransact: Benchmark = {
   name: 'writersTransact',
-  question: 'How do transactions compare with steps, and what does one hot account cost?',
+  question: 'What does one hot account cost?',
   run: async (effort) => {
-    try {
-      const transactions = (await own.open(['format 2'], ledger2))[0]!;
-      const steps = (await own.open(['format 2'], ledger))[0]!;
-      const hot = { ...transactions, send: transactions.sendHot };
-      for (const site of [transactions, steps]) await warmUp(site);
-      const rows = await alternate(`\`ledger2\`, ${rowsText}: transfers`, '/s', effort.runs(5), [
-        { name: '`ledger2`', measure: () => transferRate(transactions) },
-        { name: '`ledger`', measure: () => transferRate(steps) },
-        { name: 'one hot account', measure: () => transferRate(hot) },
-      ]);
-      await checkAll([transactions, steps]);
-      return rows;
-    } finally {
-      await own.stop();
-    }
+    const site = (await ledgers.open(['format 2'], ledger2))[0]!;
+    await warmUp(site);
+    const rows = await alternate(`\`ledger2\`, ${rowsText}: transfers`, '/s', effort.runs(5), [
+      { name: '`ledger2`', measure: () => transferRate(site) },
+      { name: 'one hot account', measure: () => transferRate({ ...site, send: site.sendHot }) },
+    ]);
+    await site.check();
+    return rows;
   },
-  stopShared: own.stop,
+  stopShared: ledgers.stop,
 };
 
 export const writersBank: Benchmark = {

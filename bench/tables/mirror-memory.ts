@@ -8,8 +8,8 @@ import { formatNumber } from '../support/markdown-table.ts';
 import { exactly, paired, take } from '../support/measure.ts';
 import { flight } from './large-tables.ts';
 import { startMirror, withCleanup } from './mirror.ts';
-import { tableRows } from './table-network.ts';
 import { sitePool } from './table-sites.ts';
+import { tableRows } from './writer-tables.ts';
 
 const roundMs = 8_000;
 

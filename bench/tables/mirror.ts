@@ -22,8 +22,7 @@ import { keepUp } from '../network/load.ts';
 import type { Benchmark, Effort, Row } from '../support/benchmark.ts';
 import { startValidators } from '../support/checkout.ts';
 import { childrenCpu, paired, selfCpuMs, spread, take } from '../support/measure.ts';
-import { tableRows } from './table-network.ts';
-import { openAccounts, openBenchTable, openingCents } from './writer-tables.ts';
+import { openAccounts, openBenchTable, openingCents, tableRows } from './writer-tables.ts';
 
 const rowCount = tableRows;
 const flight = 4_096;

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { buildExample } from '../../node/authoring/load-program.ts';
 import { createClient, openTables } from '../../node/client/index.ts';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import { pythonPackageEnvironment, pythonPath } from '../../test/support/python-client.ts';
@@ -9,7 +10,6 @@ import { keepUp } from '../network/load.ts';
 import type { Benchmark, Effort, Row } from '../support/benchmark.ts';
 import { startValidators } from '../support/checkout.ts';
 import { paired, spread, take } from '../support/measure.ts';
-import { bankProgram } from './table-network.ts';
 import { openingCents, partiesOf } from './writer-tables.ts';
 
 const roundMs = Number(process.env.BENCH_ROUND_MS ?? 8_000);
@@ -33,7 +33,7 @@ async function compare(url: string, runs: number): Promise<readonly Row[]> {
     key: `a${at}`,
     value: { cents: openingCents },
   }));
-  await tables.create('bank', { program: await bankProgram(), rows, tableFormat: 2 });
+  await tables.create('bank', { program: await buildExample('bank'), rows });
   const writer = tables.writer('bank');
   const send = (serial: number): Promise<unknown> => {
     const [from, to] = partiesOf(serial, rowCount);

@@ -65,17 +65,12 @@ const liarModule = new URL('../support/lying-validator.ts', import.meta.url);
 export async function openQuietSite(
   root: string,
   cleanup: (() => unknown)[],
-  { rules, mayLie = false }: { readonly rules?: number; readonly mayLie?: boolean } = {},
+  { mayLie = false }: { readonly mayLie?: boolean } = {},
 ): Promise<QuietSite> {
   const { buildTableProgram } = await importFrom(root, 'test/support/tables/transactions.ts');
   const program: Uint8Array = programs.get(root) ?? (await buildTableProgram(source));
   programs.set(root, program);
-  const { urls, pid, stop } = await startValidators(
-    root,
-    rules,
-    4,
-    mayLie ? liarModule : undefined,
-  );
+  const { urls, pid, stop } = await startValidators(root, 4, mayLie ? liarModule : undefined);
   cleanup.push(stop);
   const site = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });
   const { owner, accounts } = site;

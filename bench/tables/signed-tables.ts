@@ -1,9 +1,8 @@
 /** Measures transfers that users sign, against unsigned ones and the checkout in `BENCH_RELEASED`. */
-import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { nativeKeys } from '../../node/base/crypto.ts';
-import { createSigner, type TableMessage, type TableRow } from '../../node/client/index.ts';
+import { createSigner, type TableRow } from '../../node/client/index.ts';
 import { handledRequestOf } from '../../node/client/requests/reply.ts';
 import {
   markerPrefix,
@@ -22,11 +21,9 @@ import { rateOf } from '../network/load.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
 import { startValidators } from '../support/checkout.ts';
 import { importFrom } from '../support/import-from.ts';
-import { formatNumber } from '../support/markdown-table.ts';
 import { spread } from '../support/measure.ts';
 import { alternate, flight } from './large-tables.ts';
 import { withCleanup } from './mirror.ts';
-import { releaseHasTries } from './table-sites.ts';
 import {
   openAccounts,
   openBenchTable,
@@ -39,11 +36,10 @@ const fuelKeyCount = 20;
 const sweepSlackCount = 2_048;
 const lifetimeMs = 3_600_000;
 const warmUpShare = 1 / 4;
-/** Transfers in one run. In the release's example, a user can have only one in flight. */
+/** Transfers in one run. */
 const counts = {
   signed: Math.ceil(flight / 2),
   unsigned: flight,
-  released: Math.min(userCount, Math.ceil(flight / 64)),
 };
 
 const passkeySite = { relyingParty: 'example.com', origins: ['https://example.com'] };
@@ -108,23 +104,24 @@ export function createSigners(kind: SignerKind, length = userCount): Promise<Ben
   return Promise.all(Array.from({ length }, create));
 }
 
-/** The users pay in turn. `round` counts the payer's earlier transfers. */
-function paymentsOf(users: readonly BenchUser[], keyOf: (user: BenchUser) => string) {
-  const balances = new Map(users.map((user) => [keyOf(user), openingCents]));
+/** The users pay in turn. */
+function paymentsOf(users: readonly BenchUser[]) {
+  const balances = new Map(users.map((user) => [user.id, openingCents]));
   let serial = 0;
   const next = () => {
     const payer = users[serial % users.length]!;
-    const key = keyOf(payer);
-    const to = keyOf(users[(7 * serial + 1) % users.length]!);
+    const key = payer.id;
+    const to = users[(7 * serial + 1) % users.length]!.id;
     const cents = 1 + (serial % 11);
     balances.set(key, balances.get(key)! - cents).set(to, balances.get(to)! + cents);
-    return { payer, key, to, cents, round: Math.floor(serial++ / users.length) };
+    serial++;
+    return { payer, to, cents };
   };
   return {
     keys: [...balances.keys()],
     next: (length: number) => Array.from({ length }, next),
-    /** Also expects one new marker for each transfer, if the table has markers, and fewer expired ones. */
-    check: async (rows: Iterable<TableRow> | AsyncIterable<TableRow>, hasMarkers: boolean) => {
+    /** Also expects one new marker for each transfer, and fewer expired ones. */
+    check: async (rows: Iterable<TableRow> | AsyncIterable<TableRow>) => {
       let count = 0;
       let expiredCount = 0;
       for await (const { key, value } of rows) {
@@ -136,7 +133,7 @@ function paymentsOf(users: readonly BenchUser[], keyOf: (user: BenchUser) => str
       // One request in 128 removes markers, so a short run can have none that does.
       if (expiredCount > serial + sweepSlackCount)
         throw new Error(`${expiredCount} expired markers are left`);
-      const expected = users.length + (hasMarkers ? serial : 0);
+      const expected = users.length + serial;
       if (count !== expected) throw new Error(`there are ${count} rows, not ${expected}`);
     },
   };
@@ -144,7 +141,7 @@ function paymentsOf(users: readonly BenchUser[], keyOf: (user: BenchUser) => str
 
 /** The accounts, two expired markers for each request to come, and a function that signs requests. */
 function signedWorkload(users: readonly BenchUser[], requestCount: number) {
-  const { keys, next, check } = paymentsOf(users, ({ id }) => id);
+  const { keys, next, check } = paymentsOf(users);
   const markers = Array.from({ length: 2 * requestCount }, (_, at) => {
     const signer = keys[at % keys.length]!;
     const key = `${markerPrefix}${`${at}`.padStart(16, '0')}-${signer}`;
@@ -190,49 +187,7 @@ export async function openSigned(
         expectPaid((await writer.send(requests[turn]!)).reply),
       );
     },
-    check: async () => check(await owner.rows(address), true),
-  };
-}
-
-/** Builds the signed example of a checkout's manual, with that checkout's tools and packages. */
-async function releasedProgram(root: string, folder: string): Promise<Uint8Array> {
-  const page = readFileSync(join(root, 'docs/reference/tables.md'), 'utf8');
-  writeFileSync(join(folder, 'program.ts'), /```ts\n(import \{ ed25519.*?)```/s.exec(page)![1]!);
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-  const { buildProgram } = await importFrom(root, 'node/authoring/build.ts');
-  const manifest = { language: 'ts', name: 'signed', version: '1', cut: { kind: 'lines' } };
-  return buildProgram({ ...manifest, sources: [folder], entry: 'program.ts', isTable: true });
-}
-
-/**
- * Its rate is the better of one bulk batch and of concurrent orders. The writer of release 0.5 is
- * slower than both, because it pays for orders that cannot fit.
- */
-async function openReleased(
-  { owner }: WriterAccounts,
-  program: Uint8Array,
-  users: readonly BenchUser[],
-): Promise<RatedTable> {
-  const { keys, next, check } = paymentsOf(users, ({ publicKey }) => hex(publicKey));
-  const rows = keys.map((key) => ({ key, value: { cents: openingCents, orders: 0 } }));
-  const { address } = await owner.create('signed', { program, rows });
-  const rateInBatches = async (batchCount: number, length: number): Promise<number> => {
-    const lines: TableMessage[] = [];
-    for (const { payer, key, to, cents, round } of next(batchCount * length)) {
-      const { signature } = await payer.sign(utf8(JSON.stringify([address, round, to, cents])));
-      lines.push({ key, message: { to, cents, signature: hex(signature) } });
-    }
-    const batchRate = await rateOf(batchCount, 0, async () => {
-      const { refused } = await owner.apply(address, { messages: lines.splice(0, length) });
-      if (refused > 0) throw new Error(`the release has refused ${refused} transfers`);
-    });
-    console.error(`the release, ${batchCount} × ${length}: ${formatNumber(length * batchRate)} /s`);
-    return length * batchRate;
-  };
-  return {
-    rate: async (count) =>
-      Math.max(await rateInBatches(1, count), await rateInBatches(Math.ceil(count / 4), 1)),
-    check: async () => check(await owner.rows(address), false),
+    check: async () => check(await owner.rows(address)),
   };
 }
 
@@ -271,16 +226,15 @@ async function fuelRows(signedProgram: Uint8Array): Promise<Row[]> {
 
 /**
  * A contender gets all transfers of a run at once, and the time runs until the last outcome. No signed
- * request may be refused, while one in twenty transfers of `ledger` is an overdraft. Every balance is
+ * request may be refused, while one in twenty transfers of `ledger2` is an overdraft. Every balance is
  * checked afterward. Fuel is that of a call, for 20 keys of each kind, and a check covers 256 bytes.
- * The goals are a ratio of at least 0.33 against `ledger`, and 1.5 against release 0.6. Both are missed.
  */
 export const writersSigned: Benchmark = {
   name: 'writersSigned',
   question: 'How many transfers does a table complete if each user signs their own?',
   details: /a signed transfer/,
   run: (effort) =>
-    withCleanup(async (cleanup, { directory }) => {
+    withCleanup(async (cleanup) => {
       const runs = effort.runs(5);
       const users = await createSigners('ed25519');
       const program = await buildTableProgram(signedSource);
@@ -292,7 +246,7 @@ export const writersSigned: Benchmark = {
         root: string,
         open: (site: WriterAccounts) => Promise<RatedTable>,
       ) => {
-        const { urls, stop } = await startValidators(root, root === packageRoot ? 6 : undefined);
+        const { urls, stop } = await startValidators(root);
         cleanup.push(stop);
         const site = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });
         const table = await open(site);
@@ -304,22 +258,17 @@ export const writersSigned: Benchmark = {
       await add('signed', counts.signed, packageRoot, (site) =>
         openSigned(site, program, users, requestCount),
       );
-      await add('`ledger`, unsigned', counts.unsigned, packageRoot, async (site) => {
-        const shape = { name: 'ledger', rowCount: userCount } as const;
-        const { send, check } = await openBenchTable(site, shape, { tableFormat: 2 });
+      await add('`ledger2`, unsigned', counts.unsigned, packageRoot, async (site) => {
+        const shape = { name: 'ledger2', rowCount: userCount } as const;
+        const { send, check } = await openBenchTable(site, shape);
         return { rate: (count) => rateOf(count, 0, send), check };
       });
-      const root = resolve(process.env.BENCH_RELEASED ?? '');
-      if (releaseHasTries) {
+      if (process.env.BENCH_RELEASED) {
+        const root = resolve(process.env.BENCH_RELEASED);
         const tools = await importFrom(root, 'test/support/tables/transactions.ts');
         const built = await tools.buildTableProgram(signedSource);
         await add('the release, signed', counts.signed, root, (site) =>
           openSigned(site, built, users, requestCount),
-        );
-      } else if (process.env.BENCH_RELEASED) {
-        const example = await releasedProgram(root, directory);
-        await add('the release, signed', counts.released, root, (site) =>
-          openReleased(site, example, users),
         );
       }
       const contenders = tables.map(({ name, rate, count, site }) => ({

@@ -8,9 +8,8 @@ import { formatNumber } from '../support/markdown-table.ts';
 import { childrenCpu, exactly, spread, take } from '../support/measure.ts';
 import { alternate, seatCounts } from './large-tables.ts';
 import { breakEvenOf, type SplitCurve, splitChart } from './split-chart.ts';
-import { tableRows } from './table-network.ts';
 import { sitePool, type TableSite } from './table-sites.ts';
-import { type BenchReplicas, openBenchReplicas } from './writer-tables.ts';
+import { type BenchReplicas, openBenchReplicas, tableRows } from './writer-tables.ts';
 
 const messageCount = Number(process.env.BENCH_MESSAGES ?? 10_000);
 const stepTimesMs = (process.env.BENCH_STEP_MS ?? '0.01,0.1,0.3,1,3')

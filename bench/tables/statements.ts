@@ -12,8 +12,7 @@ import type { Benchmark, Effort, Row } from '../support/benchmark.ts';
 import { startValidators } from '../support/checkout.ts';
 import { childrenCpu, exactly, paired, selfCpuMs, take } from '../support/measure.ts';
 import { bankRows } from './mirror.ts';
-
-const rowCount = 1_000_000;
+import { tableRows } from './writer-tables.ts';
 
 async function measure(
   effort: Effort,
@@ -23,7 +22,7 @@ async function measure(
 ): Promise<readonly Row[]> {
   const session = await openSession({ node: createClient({ url }) });
   const tables = tableAccountOf(session);
-  await tables.create('bank', { rows: () => bankRows(rowCount) });
+  await tables.create('bank', { rows: () => bankRows(tableRows) });
   await runMirror(session, tables.address('bank'), {
     open: () => openDatabase(file, 'write'),
     once: true,
@@ -31,7 +30,9 @@ async function measure(
   const times = { statement: [] as number[], get: [] as number[] };
   for (let run = -5; run < effort.runs(25); run++)
     for (const name of ['statement', 'get'] as const) {
-      const { ms } = await take<unknown>(() => tables[name]('bank', `a${7_919 * (run + 5)}`));
+      const { ms } = await take<unknown>(() =>
+        tables[name]('bank', `a${(7_919 * (run + 5)) % tableRows}`),
+      );
       if (run >= 0) times[name].push(ms);
     }
 
@@ -60,11 +61,11 @@ async function measure(
       unit: 'bytes',
       figure: exactly(Math.max(...sizes)),
     },
-    paired('a million statements: processor time of a validator', 'ms', [validatorMs], {
+    paired(`${tableRows} statements: processor time of a validator`, 'ms', [validatorMs], {
       name: "a mirror's rebuild",
       values: [rebuildMs],
     }),
-    { what: 'a million statements: elapsed time', unit: 'ms', figure: exactly(ms) },
+    { what: `${tableRows} statements: elapsed time`, unit: 'ms', figure: exactly(ms) },
   ];
 }
 

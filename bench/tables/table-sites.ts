@@ -2,7 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { nativeKeys } from '../../node/base/crypto.ts';
-import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import { until } from '../../test/support/until.ts';
@@ -17,8 +16,8 @@ import {
   type WriterAccounts,
 } from './writer-tables.ts';
 
-/** This checkout with either table format, or with rules 6 and format 2, or the checkout in `BENCH_RELEASED`. */
-export type SiteName = 'format 2' | 'format 1' | 'rules 6' | 'the release';
+/** This checkout with either table format, or the checkout in `BENCH_RELEASED`. */
+export type SiteName = 'format 2' | 'format 1' | 'the release';
 
 export type TableSite = BenchTable &
   WriterAccounts & {
@@ -42,37 +41,26 @@ export type SitePool = {
 };
 
 const released = process.env.BENCH_RELEASED;
-/** From 0.6 on, the release gets table format 2 too, and builds its programs with its own tools. */
-export const releaseHasTries: boolean =
-  !!released && (await importFrom(released, 'protocol/versions.ts')).defaultRules >= 6;
-
-async function trieOptions(root: string, { name }: TableShape) {
-  const { buildExample } = await importFrom(root, 'node/authoring/load-program.ts');
-  return { tableFormat: 2, program: await buildExample(name) } as const;
-}
 
 export function sitePool(): SitePool {
   const sites = new Map<string, TableSite>();
   const stops: (() => Promise<void>)[] = [];
   const start = async (name: SiteName, shape: TableShape, seats: number): Promise<TableSite> => {
     const root = name === 'the release' ? resolve(released!) : packageRoot;
-    const rules = name === 'rules 6' ? 6 : undefined;
-    const { urls, pid, stop } = await startValidators(root, rules, seats);
+    const { urls, pid, stop } = await startValidators(root, seats);
     stops.push(stop);
     const accounts = await openAccounts({ root, urls, owner: nativeKeys(devAccountSeed(0)) });
-    const isTrie = name === 'the release' ? releaseHasTries : name !== 'format 1';
-    const table = await openBenchTable(
-      accounts,
-      shape,
-      isTrie ? await trieOptions(root, shape) : {},
-    );
+    // Each checkout builds the program with its own tools.
+    const { buildExample } = await importFrom(root, 'node/authoring/load-program.ts');
+    const table = await openBenchTable(accounts, shape, {
+      tableFormat: name === 'format 1' ? 1 : 2,
+      program: await buildExample(shape.name),
+    });
     const stored = () =>
       until('every holder has the latest version', async () =>
         (await accounts.owner.holdings(table.address)).every(({ due, held }) => held === due),
       );
     const importMs = table.importMs + (await take(stored)).ms;
-    if (isTrie && tableProofCodec.decode((await table.read(0)).proof).about.kind !== 'trieRow')
-      throw new Error('the table does not have format 2');
     console.error(`${name}: imported ${shape.name} in ${Math.round(importMs / 1_000)} s`);
     return { ...table, ...accounts, name, root, urls, pid, importMs, stored };
   };

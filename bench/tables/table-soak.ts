@@ -7,8 +7,8 @@ import type { Benchmark } from '../support/benchmark.ts';
 import { memoryMb } from '../support/checkout.ts';
 import { formatNumber } from '../support/markdown-table.ts';
 import { paired } from '../support/measure.ts';
-import { tableRows } from './table-network.ts';
 import { sitePool, validatorsOf } from './table-sites.ts';
+import { tableRows } from './writer-tables.ts';
 
 const thirdMs = 12 * Number(process.env.BENCH_ROUND_MS ?? 8_000);
 const sampleMs = 2_000;

@@ -1,6 +1,5 @@
 /**
- * Measures the transactions of applications: runtime 3 under rules 7, against the release in `BENCH_RELEASED`
- * with runtime 2 under rules 6.
+ * Measures the transactions of applications, against the release in `BENCH_RELEASED`.
  *
  * Each part starts its own networks, which get the same calls and the same warm-up, and then take turns.
  */
@@ -34,7 +33,7 @@ function signedRows(kind: keyof typeof signedKinds): SiteRows {
     const tables = [];
     for (const site of sites) {
       const tools = await importFrom(site.root, 'test/support/tables/transactions.ts');
-      const program = await tools.buildTableProgram(signedSource, site.runtime);
+      const program = await tools.buildTableProgram(signedSource);
       const { rate, check } = await openSigned(site, program, users, warmUpCount + runs * count);
       await rate(warmUpCount);
       tables.push({
@@ -68,9 +67,9 @@ const templateRows: SiteRows = async (sites, runs) => {
 };
 
 function onSites(rowsOf: SiteRows): (runs: number) => Promise<Row[]> {
-  const all: SiteVersions[] = [{ name: 'rules 7', root: packageRoot, rules: 7, runtime: 3 }];
+  const all: SiteVersions[] = [{ name: 'this checkout', root: packageRoot }];
   const release = process.env.BENCH_RELEASED;
-  if (release) all.push({ name: 'the release', root: resolve(release), rules: 6, runtime: 2 });
+  if (release) all.push({ name: 'the release', root: resolve(release) });
   return (runs) =>
     withCleanup(async (cleanup) => {
       const sites = [];
@@ -87,10 +86,6 @@ const parts: Readonly<Record<string, (runs: number) => Promise<Row[]>>> = {
   ledger2: paymentsAgainstBlocks,
 };
 
-/**
- * The goals are ratios of 2 for TPC-C, 2.5 and 5 for signed transfers, 1.3 for the template and 1.25 for `ledger2`.
- * Only TPC-C meets its goal, and only on some computers. The query meets its goal of at most ten requests.
- */
 export const transactions: Benchmark = {
   name: 'transactions',
   question: 'How fast are the transactions of real applications?',

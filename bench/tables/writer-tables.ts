@@ -1,4 +1,4 @@
-/** The tables of the `writers` benchmark: four keys write through one node each, and all money is counted. */
+/** The tables of the benchmarks: four keys write through one node each, and all money is counted. */
 import { randomBytes } from 'node:crypto';
 import { buildExample } from '../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
@@ -12,6 +12,7 @@ import { startReplicas, type TableReplicas } from '../baselines/table-replicas.t
 import { clientEntryOf } from '../support/checkout.ts';
 import { take } from '../support/measure.ts';
 
+export const tableRows = Number(process.env.BENCH_ROWS ?? 1_000_000);
 export const openingCents = 1_000_000;
 const keyCount = 4;
 const historyStartMs = Date.UTC(2026, 0, 1);
@@ -69,11 +70,10 @@ export function partiesOf(serial: number, rowCount: number): readonly [number, n
 export type BenchTable = {
   readonly address: string;
   readonly importMs: number;
-  /** Each makes one transfer, and waits for its outcome. `send` needs release 0.5. */
+  /** Each makes one transfer, and waits for its outcome. */
   readonly send: () => Promise<unknown>;
   /** Like `send`, but the payee is always the same account. */
   readonly sendHot: () => Promise<unknown>;
-  readonly apply: () => Promise<unknown>;
   readonly bulk: (count: number) => Promise<unknown>;
   readonly read: (turn: number) => Promise<{ readonly proof: Uint8Array }>;
   /** @throws unless the balances and the number of rows are right */
@@ -89,8 +89,7 @@ type TableKind = {
 
 const isOverdraft = (serial: number): boolean => serial % 20 === 7;
 
-/** Its rate excludes reading each transfer's row, which a server needs to learn the outcome. */
-const ledger: TableKind = {
+const ledger2: TableKind = {
   row: (at, writer) => ({
     key: `account/a${at}`,
     value: { currency: 'EUR', balance: openingCents, writer },
@@ -104,15 +103,14 @@ const ledger: TableKind = {
   balanceOf: ({ value }) => Object(value).balance,
 };
 
-const kinds: Readonly<Record<'bank' | 'ledger' | 'ledger2', TableKind>> = {
+const kinds: Readonly<Record<'bank' | 'ledger2', TableKind>> = {
   bank: {
     row: (at) => ({ key: `a${at}`, value: { cents: openingCents } }),
     transfer: (_, from, to) => ({ key: `a${from}`, message: { to: `a${to}`, cents: 1 } }),
     isOverdraft: () => false,
     balanceOf: ({ value }) => Object(value).cents,
   },
-  ledger,
-  ledger2: ledger,
+  ledger2,
 };
 
 /** `rowCount` accounts, and for a ledger also a number of earlier transfers. */
@@ -171,7 +169,7 @@ function workloadOf(
 export async function openBenchTable(
   { owner, accounts, synchronized }: WriterAccounts,
   shape: TableShape,
-  options: { readonly tableFormat?: 2; readonly program?: Uint8Array } = {},
+  options: { readonly tableFormat?: 1 | 2; readonly program?: Uint8Array } = {},
 ): Promise<BenchTable> {
   const { name, rowCount } = shape;
   const kind = kinds[name];
@@ -186,7 +184,7 @@ export async function openBenchTable(
   const imported = await take(() => owner.create(`${name}-${rowCount}`, created));
   const { address } = imported.value;
   await synchronized();
-  const writers = accounts.map((account) => account.writer?.(address));
+  const writers = accounts.map((account) => account.writer(address));
   const keyAt = (turn: number): string => kind.row((turn * 7_919) % rowCount, '').key;
   const sendTo = (payee?: number): Promise<unknown> => {
     const { key, message } = next(payee);
@@ -197,10 +195,6 @@ export async function openBenchTable(
     importMs: imported.ms,
     send: () => sendTo(),
     sendHot: () => sendTo(hotRow),
-    apply: () => {
-      const { key, message } = next();
-      return accounts[key]!.apply(address, { messages: [message] });
-    },
     bulk: (length) =>
       owner.apply(address, { messages: Array.from({ length }, () => next().message) }),
     read: (turn) => owner.get(address, keyAt(turn)),

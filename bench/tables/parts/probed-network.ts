@@ -11,7 +11,7 @@ import { type DefinitionSite, openDefinitionSite } from '../definition-site.ts';
 import type { ProbeCounts, ProbeOptions, ProbeReport } from './probe.ts';
 import type { Splitting } from './splitting.ts';
 
-export const versions = { name: 'rules 7', root: packageRoot, rules: 7, runtime: 3 };
+export const versions = { name: 'rules 7', root: packageRoot, rules: 7 };
 
 export type NetworkShape = Pick<ProbeOptions, 'cores'> & {
   readonly seats: number;
