@@ -15,8 +15,31 @@ import { type Answer, broken, dataOf } from '../support/released/released.ts';
 import { fixtureFolder, useWorkspace } from '../support/released/stored-fixture.ts';
 import { type Surface, surfaceFaults, surfaceOf } from '../support/released/surface.ts';
 
-/** Each allowed difference, with the words by which the changelog's first entry names it. */
-const changes: Readonly<Record<string, string>> = {};
+/** An allowed difference, and the words by which the changelog's first entry names it. */
+type Change = readonly [fault: string, words: string];
+
+const removedFlags = (command: string, flags: string): Change[] =>
+  flags.split(' ').map((flag) => [`flag anwansi ${command} ${flag} is gone`, `\`${flag}\``]);
+const requiredFields = (answer: string, fields: string): Change[] =>
+  fields
+    .split(' ')
+    .map((field) => [`field get /v1/${answer}.${field} was false, is true`, `\`${field}\``]);
+
+const changes: readonly Change[] = [
+  ['choice anwansi sql --sql-version 1 is gone', '--sql-version 1'],
+  ['choice anwansi sql --sql-version 2 is gone', '--sql-version 2'],
+  ['code SIMULATION_TABLE_FORMAT is gone', 'SIMULATION_TABLE_FORMAT'],
+  ['route get /v1/outputs 429 is gone', 'GET /v1/outputs'],
+  ...removedFlags('program new', '--table --for-table --for-table-step --machine'),
+  ...removedFlags('program new', '--ledger --ledger2 --certificates'),
+  ...requiredFields('status 200', 'rules transactionPrice leastFee entryPrice'),
+  ...requiredFields('status 200', 'clock warnings tableSpace backlogMs'),
+  ...requiredFields('accounts/{key} 200', 'owns bonds entryPrice'),
+  ...requiredFields('machines 200.data[]', 'alone deleted'),
+  ...requiredFields('machines/{address} 200', 'alone deleted'),
+  ...requiredFields('tables 200.data[]', 'tableFormat separator'),
+  ...requiredFields('tables/{address} 200', 'tableFormat separator'),
+];
 
 const { directory, ask, dev } = useWorkspace();
 const fixture = fixtureFolder('release-0.8');
@@ -34,9 +57,9 @@ describe('exports, commands, flags, codes, routes and fields', () => {
   });
 
   test('differ only where the changelog says so', () => {
-    expect(surfaceFaults(was, is).toSorted()).toEqual(Object.keys(changes).toSorted());
+    expect(surfaceFaults(was, is).toSorted()).toEqual(changes.map(([fault]) => fault).toSorted());
     const [, entry] = readFileSync(join(packageRoot, 'CHANGELOG.md'), 'utf8').split(/^## /m);
-    expect(Object.values(changes).filter((words) => !entry!.includes(words))).toEqual([]);
+    expect(changes.filter(([, words]) => !entry!.includes(words))).toEqual([]);
   });
 
   test('the protocol and its verifier export nothing by accident', () => {
