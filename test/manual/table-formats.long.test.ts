@@ -35,20 +35,13 @@ test('the commands print what their comments say', async () => {
   expect(await terminal.follow(manual)).toBe(3);
 });
 
-test('a program without transactions gets format 2 on request', async () => {
-  await terminal.paste(
-    `anwansi table create bank --from accounts.csv --key id --table-format 2   # version 1, 8 rows
-    anwansi table status bank   # format   2`,
-  );
-});
-
 // It needs Debian's chromium.
 test.skipIf(chromiumPath === null)(
   'the explorer follows a table through its conversion',
   async () => {
     const rows = '--program bank --from accounts.csv --key id';
     const created = await terminal.run(
-      `anwansi table create joint ${rows} --owners dev0 dev1 --threshold 2`,
+      `anwansi table create joint ${rows} --table-format 1 --owners dev0 dev1 --threshold 2`,
     );
     const address = created.out.trim();
     await terminal.run('anwansi table convert joint', 5);

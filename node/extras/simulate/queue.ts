@@ -1,4 +1,5 @@
 /** The events of a simulation in time order; simultaneous events keep their insertion order. */
+import TinyQueue from 'tinyqueue';
 
 type QueuedEvent = { readonly at: number; readonly order: number; readonly act: () => void };
 
@@ -8,42 +9,11 @@ export type EventQueue = {
   readonly next: () => { readonly at: number; readonly act: () => void } | null;
 };
 
-/** A binary heap. */
 export function queue(): EventQueue {
-  const heap: QueuedEvent[] = [];
+  const heap = new TinyQueue<QueuedEvent>([], (a, b) => a.at - b.at || a.order - b.order);
   let order = 0;
-  const before = (a: QueuedEvent, b: QueuedEvent): boolean =>
-    a.at < b.at || (a.at === b.at && a.order < b.order);
-
-  const add = (at: number, act: () => void): void => {
-    const entry = { at, order: order++, act };
-    let hole = heap.length;
-    heap.push(entry);
-    while (hole > 0) {
-      const up = (hole - 1) >> 1;
-      if (!before(entry, heap[up]!)) break;
-      heap[hole] = heap[up]!;
-      hole = up;
-    }
-    heap[hole] = entry;
+  return {
+    add: (at, act) => heap.push({ at, order: order++, act }),
+    next: () => heap.pop() ?? null,
   };
-
-  const next = (): QueuedEvent | null => {
-    const top = heap[0];
-    const last = heap.pop();
-    if (top === undefined || last === undefined || heap.length === 0) return top ?? null;
-    let hole = 0;
-    for (;;) {
-      let down = 2 * hole + 1;
-      if (down >= heap.length) break;
-      if (down + 1 < heap.length && before(heap[down + 1]!, heap[down]!)) down += 1;
-      if (!before(heap[down]!, last)) break;
-      heap[hole] = heap[down]!;
-      hole = down;
-    }
-    heap[hole] = last;
-    return top;
-  };
-
-  return { add, next };
 }

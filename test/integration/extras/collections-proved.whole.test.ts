@@ -1,6 +1,6 @@
 // Goal: a peer trusts a result only if it covers the peer's own cut, a machine gives cuts a single
 // order, and the commands explain their errors.
-// Method: run four real processes under rules 3 with real programs and peers. One writer attaches
+// Method: run four real processes with real programs and peers. One writer attaches
 // receipts to the wrong results.
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -46,7 +46,7 @@ const command = (line: string, directory = 'a') =>
 
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await startFleet(4, { rules: 3, started: [1, 2, 3] });
+  fleet = await startFleet(4, { started: [1, 2, 3] });
   await command('collection new served', fleet.machines[0]!.directory);
   Object.assign(process.env, { ANWANSI_COLLECTIONS_SERVE: 'true', ANWANSI_COLLECTIONS_PORT: '0' });
   await fleet.start(0).finally(() => {

@@ -33,7 +33,7 @@ const uploaded = async (program: Uint8Array): Promise<string> =>
 beforeAll(async () => {
   counter = await buildMachine('programs/templates/machine/source');
   deputy = await buildMachine('test/fixtures/deputy');
-  network = await startTestNetwork({ rules: 4 });
+  network = await startTestNetwork();
   node = createClient({ url: network.url });
 });
 afterAll(async () => {

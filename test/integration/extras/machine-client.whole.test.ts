@@ -38,7 +38,7 @@ const accountOf = (index: number, signal?: AbortSignal) =>
   openAccount({ node, keys: nativeKeys(devAccountSeed(index)), signal });
 
 beforeAll(async () => {
-  network = await startTestNetwork({ rules: 3 });
+  network = await startTestNetwork();
   node = createClient({ url: network.url });
   owner = await accountOf(0);
   await owner.create('counter', await buildMachine('programs/templates/machine/source'));

@@ -23,6 +23,7 @@ import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust as trust } from '../../../protocol/receipt/trust/trust.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { anwansi, documentOf, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { Terminal } from '../../support/manual/terminal.ts';
 import { testApi } from '../../support/nodes/api.ts';
@@ -37,7 +38,12 @@ let servers: Awaited<ReturnType<typeof startApi>>[];
 let clients: Client[];
 
 beforeAll(async () => {
-  const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: Date.now(), version: 4 });
+  const dev = devGenesis({
+    seats: 4,
+    nonce: new Uint8Array(32),
+    timeMs: Date.now(),
+    version: defaultRules,
+  });
   const parameters = { ...dev.parameters, stepMinMs: 50, heartbeatMs: 500, commitWindowMs: 2_000 };
   machines = await createMachines(4, {
     changes: { ...dev, parameters },

@@ -1,5 +1,5 @@
 // Goal: nodes and clients handle a job that was voided by a bug, even before it had a plan.
-// Method: run an embedded network under rules 4 in which every draw, or every job end, fails an
+// Method: run an embedded network in which every draw, or every job end, fails an
 // assertion.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { jobResult, jobShow, jobWatch } from '../../../node/cli/job/job.ts';
@@ -21,7 +21,7 @@ const run = () => here('run', 'primes', '--params', '{"from":0,"to":1000}', '--j
 
 beforeAll(async () => {
   const nonce = sha256(utf8('job-fault.test'));
-  shared = await startTestNetwork({ nonce, rules: 4, parameters });
+  shared = await startTestNetwork({ nonce, parameters });
 });
 afterAll(async () => {
   await shared?.stop();

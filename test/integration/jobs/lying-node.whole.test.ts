@@ -20,6 +20,7 @@ import {
   devGenesis,
   devSeatKeys,
 } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { problem } from '../../support/nodes/client-answers.ts';
 import { signPrimes } from '../../support/nodes/in-process.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
@@ -38,7 +39,7 @@ const until = (check: () => Promise<boolean>) =>
   });
 
 beforeAll(async () => {
-  const dev = devGenesis({ seats: 5, nonce, timeMs, version: 4 });
+  const dev = devGenesis({ seats: 5, nonce, timeMs, version: defaultRules });
   const keys = devSeatKeys(4);
   const genesis = { ...dev, accounts: [...dev.accounts, { key: keys.publicKey, tokens: 100n }] };
   const kept = { genesis, directory };

@@ -23,6 +23,7 @@ import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { cidCodec, rawCid, rawCodec } from '../../../protocol/merkle/cid.ts';
 import { receiptCodec } from '../../../protocol/receipt/job/receipt.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { anwansi, newPlace, packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { catGuest } from '../../support/execution/wasi-guests.ts';
@@ -68,7 +69,7 @@ let network: TestNetwork;
 async function start(): Promise<void> {
   const nonce = new Uint8Array(32);
   const genesis =
-    network?.genesis ?? devGenesis({ seats: 4, nonce, timeMs: Date.now(), version: 2 });
+    network?.genesis ?? devGenesis({ seats: 4, nonce, timeMs: Date.now(), version: defaultRules });
   const wrap = (inner: Network): Network => ({
     ...inner,
     request: (to, protocol, body, signal) => {

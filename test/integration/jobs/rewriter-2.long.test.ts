@@ -1,6 +1,5 @@
-// Goal: under rules 4, a 20 MB WASI module runs as a job, and its receipt verifies only with the
-// program. Programs with noise settle and can be re-executed. Under earlier rules, the error names what
-// is missing.
+// Goal: a 20 MB WASI module runs as a job, and its receipt verifies only with the program. Programs with
+// noise settle and can be re-executed.
 // Method: use the real command line on embedded networks, the single-file verifier and the audit page.
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -74,14 +73,11 @@ function largeCat(): Uint8Array {
   return out.written;
 }
 
-test('a 20 MB command runs under rules 4, and its receipt verifies only with the program', async () => {
+test('a 20 MB command runs, and its receipt verifies only with the program', async () => {
   put({ 'big.wasm': largeCat(), 'cat.wasm': catGuest, 'in.txt': 'one\ntwo\n' });
   expect(statSync(at('big.wasm')).size).toBeGreaterThan(20e6);
   const exec = 'exec big.wasm --input in.txt --nodes 4 --receipt r';
-  expect(run(`${exec} --rules 3`)).toEqual(ended(2, /needs protocol version 4.*runs version 3/));
-  expect(run(`${exec} --rules 4`)).toEqual(
-    ended(0, /Receipt verified.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/),
-  );
+  expect(run(exec)).toEqual(ended(0, /Receipt verified.*--program \S+r\.wasm\n[\s\S]*one\ntwo\n/));
   expect(statSync(at('r')).size).toBeLessThan(100_000);
 
   const verify = 'verify r --trust dev';
@@ -131,12 +127,7 @@ test('a 20 MB command runs under rules 4, and its receipt verifies only with the
 test('matmul-masked settles with the product, and re-execution with other noise agrees', () => {
   put({ 'ab.csv': '1,3,5,6\n2,4,7,8\n' });
   const job = 'run matmul-masked --input ab.csv --params {"rows":2,"columns":2} --nodes 4';
-  expect(run(job.concat(' --rules 3'))).toEqual(
-    ended(8, /it encodes its items; .*needs protocol version 4/),
-  );
-  expect(run(`${job} --rules 4 --receipt m`)).toEqual(
-    ended(0, /"product":\[\[19,22\],\[43,50\]\]/),
-  );
+  expect(run(`${job} --receipt m`)).toEqual(ended(0, /"product":\[\[19,22\],\[43,50\]\]/));
   expect(run('verify m --trust dev --input ab.csv --reexecute 1')).toEqual(
     ended(0, /matmul-masked 1.0.0[\s\S]*gave the same results/),
   );
@@ -153,7 +144,7 @@ test('the JavaScript example obeys the third law, and a broken variant is refute
     return run('program check sum --input n.txt --runs 100 --seed 1');
   };
   expect(checked(source)).toEqual(ended(0, /ok +encoding: .*\(25 tried\)/));
-  expect(run('run sum --input n.txt --nodes 4 --rules 4')).toEqual(ended(0, /^42$/m));
+  expect(run('run sum --input n.txt --nodes 4')).toEqual(ended(0, /^42$/m));
   expect(checked(source.replace('sum - maskOf', 'sum + maskOf'))).toEqual(ended(4, /LAW_ENCODING/));
 });
 

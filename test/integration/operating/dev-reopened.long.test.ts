@@ -7,15 +7,14 @@ import { anwansi, newPlace } from '../../support/cli/anwansi-process.ts';
 import { startDev } from '../../support/cli/dev-process.ts';
 import { wrongClock } from '../../support/wrong-clock.ts';
 
-test.each([5, 7])('under rules %i, every kind of command works after the pause', async (rules) => {
+test('every kind of command works after the pause', async () => {
   const place = newPlace();
   onTestFinished(place.remove);
   writeFileSync(join(place.directory, 'accounts.csv'), 'id,cents\nann,100\nbob,0\n');
   const payment = '{"key":"ann","message":{"to":"bob","cents":1}}\n';
   writeFileSync(join(place.directory, 'pay.jsonl'), payment);
   const session = async (nodeOptions: string[], lines: string[]) => {
-    const flags = `--nodes 4 --rules ${rules} --data-dir net`;
-    const network = await startDev(flags, { place, nodeOptions });
+    const network = await startDev('--nodes 4 --data-dir net', { place, nodeOptions });
     onTestFinished(() => void network.child.kill('SIGKILL'));
     const outputs: string[] = [];
     for (const line of lines) {
@@ -44,6 +43,5 @@ test.each([5, 7])('under rules %i, every kind of command works after the pause',
       'account send --to dev1 --tokens 1',
     ],
   );
-  // Under rules 5, the audit has run while chain time was still catching up.
-  expect(/^time .*behind/m.test(outputs[1]!)).toBe(rules === 5);
+  expect(outputs[1]).not.toMatch(/^time .*behind/m);
 });

@@ -34,7 +34,6 @@ test('after a seat leaves, nodes prove the handover to the new set of seats', as
   const leaver = nativeKeys(devSeatSeed(4));
   machines = await createMachines(5, {
     changes: {
-      version: 2,
       leastFee: 0n,
       epochMs: 3_000,
       leastBond: 100n,

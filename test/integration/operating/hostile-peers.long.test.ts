@@ -26,6 +26,7 @@ import { peerIdOf } from '../../../node/validator/network/peers/dial-peers.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { blobBlockBytes } from '../../../protocol/params.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { rounds, someOf } from '../../support/effort.ts';
 import { attacks } from '../../support/network/hostile/attacks.ts';
@@ -76,12 +77,9 @@ const addedResidentBytesMax = 4 * addedBytesMax;
 /** Held bytes come and go, so the least memory of each period is compared. The chain grows too. */
 const growthBytesMax = 24 * mebibyte;
 
-const networks = [
-  { kind: 'open', rules: 7 },
-  { kind: 'closed', rules: 6 },
-].map(({ kind, rules }) => [kind, Number(process.env.RULES ?? rules)] as const);
+const rules = Number(process.env.RULES ?? defaultRules);
 
-test.each(networks)('hostile peers do no harm: %s network, rules %i', async (kind, rules) => {
+test.each(['open', 'closed'])('hostile peers do no harm: %s network', async (kind) => {
   const isClosed = kind === 'closed';
   const network = await startTargetNetwork(rules, isClosed ? await guestIds() : null);
   const { fleet, ids, lines } = network;

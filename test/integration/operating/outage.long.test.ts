@@ -38,7 +38,7 @@ beforeAll(async () => {
   const { now } = Date;
   const past = vi.spyOn(Date, 'now').mockImplementation(() => now() - outageMs);
   writeFileSync(path('parameters.toml'), `stepMaxMs = ${stepMaxMs}\n`);
-  await network.found('--rules 5 --parameters parameters.toml');
+  await network.foundWithRules(5, '--parameters parameters.toml');
   await Promise.all(founders.map((name) => start(name, { nodeOptions: wrongClock(-outageMs) })));
   await advances(...founders);
   await network.createTable();

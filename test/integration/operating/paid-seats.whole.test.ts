@@ -1,4 +1,4 @@
-// Goal: under rules 4, a job pays what was quoted, including its combines. A new validator joins once a
+// Goal: a job pays what was quoted, including its combines. A new validator joins once a
 // quorum has admitted it. A forged proof gets its signers slashed, and a genuine proof does not.
 // Method: the real commands on one embedded network of four seats, over its API.
 import { randomBytes } from 'node:crypto';
@@ -22,6 +22,7 @@ import { genesisCodec, networkId } from '../../../protocol/ledger/genesis.ts';
 import { headerHash } from '../../../protocol/ledger/header.ts';
 import { parseStateProof, stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
@@ -43,7 +44,12 @@ async function done(words: string, run = there) {
 }
 
 beforeAll(async () => {
-  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 4 });
+  const dev = devGenesis({
+    seats: 4,
+    nonce: randomBytes(32),
+    timeMs: Date.now(),
+    version: defaultRules,
+  });
   network = await startTestNetwork({
     kept: {
       genesis: {
@@ -67,7 +73,7 @@ const queens = 'nqueens --params {"size":11}';
 
 test('a job pays the quoted price, including its combines', async () => {
   const tokens = async () => BigInt((await done('account show')).tokens);
-  const quoted = await done(`quote ${queens} --seats 4 --rules 4`, here);
+  const quoted = await done(`quote ${queens} --seats 4`, here);
   const before = await tokens();
   const { fuel, work, job } = await done(`run ${queens} --receipt q.receipt`);
   expect(before - (await tokens())).toBe(BigInt(fuel.total));
@@ -92,20 +98,14 @@ test('too little combine fuel fails a subtask, but not a fold', async () => {
   expect(fuel.paidFuel).toBe(fuel.mapFuel);
 });
 
-test('genesis new --admit needs rules 4 and epochs, and --table-bytes needs rules 4', async () => {
+test('genesis new --admit needs epochs, and --table-bytes sets the limit', async () => {
   for (const name of 'abcd') await done(`node init --data-dir ${name}`, here);
   const words = `genesis new --admit --validator ${[...'abcd'].map((name) => `${name}/validator.json`).join(' ')}`;
-  expect((await here(`${words} --rules 3`)).err).toContain('not possible with rules 3');
-  expect((await here(`${words} --rules 4 --epoch none`)).err).toContain(
-    'validators that can change',
-  );
-  expect((await here(`${words} --rules 4`)).err).toMatch(
-    /once 3 seats have admitted it.*some have none/s,
-  );
+  expect((await here(`${words} --epoch none`)).err).toContain('validators that can change');
+  expect((await here(words)).err).toMatch(/once 3 seats have admitted it.*some have none/s);
   expect(genesisCodec.decode(readFileSync(join(folder, 'genesis.cbor'))).admits).toBe(true);
   const limited = `${words.replace('--admit', '--table-bytes 4096')} --force`;
-  expect((await here(`${limited} --rules 3`)).err).toContain('Tables need rules 4');
-  await done(`${limited} --rules 4`, here);
+  await done(limited, here);
   expect(genesisCodec.decode(readFileSync(join(folder, 'genesis.cbor'))).tableBytes).toBe(4_096);
 });
 

@@ -20,6 +20,7 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { devAccount, devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { pooledTransactionCountMax } from '../../../protocol/replica/transaction-pool.ts';
 import { tableAddress } from '../../../protocol/table/encoding/change.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { createMemoryNetworks } from '../../support/network/memory-network.ts';
@@ -47,7 +48,7 @@ beforeAll(async () => {
     seats: 4,
     nonce: new Uint8Array(32),
     timeMs: Date.now(),
-    version: 4,
+    version: defaultRules,
   });
   const funded = strangers.map(({ publicKey }) => ({ key: publicKey, tokens: 10n ** 7n }));
   machines = await createMachines(4, {

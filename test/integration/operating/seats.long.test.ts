@@ -42,7 +42,7 @@ function lineOf(command: string): string {
 
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await startFleet(4, { rules: 2, epochMs, to: 10_000 });
+  fleet = await startFleet(4, { epochMs, to: 10_000 });
 });
 afterAll(() => fleet?.remove(), msMax);
 

@@ -10,14 +10,15 @@ import { startNetwork } from '../../../node/embedded/embedded.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { anwansi } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
-
+import { layOldDevNetwork } from '../../support/nodes/old-rules.ts';
 import { commands, releasedPlace, words } from '../../support/released/second-release.ts';
 import { until } from '../../support/until.ts';
 
 const { place, directory, bytesOf, command, startDev } = releasedPlace();
 
 test('dev --upgrade switches to the latest released rules, and node rules handles a stopped node and bad arguments', async () => {
-  const first = await startDev('--nodes 4 --rules 2 --epoch 3s --data-dir small --upgrade');
+  await layOldDevNetwork(join(directory, 'small'), { rules: 2, epochMs: 3_000 });
+  const first = await startDev('--rules 2 --data-dir small --upgrade');
   const client = createClient({ url: first.api });
   await until('the rules change', async () => (await client.status()).rules === 7);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
@@ -64,7 +65,7 @@ test('dev --upgrade switches to the latest released rules, and node rules handle
   expect(await rules('--ready 4')).toBe('GENESIS_NOT_FOUND');
 });
 
-test('unknown rules are refused in commands, in the library and in a genesis file', async () => {
+test('unknown rules, and old ones for a new network, are refused in commands, in the library and in a genesis file', async () => {
   const real = async (line: string) => {
     const { exitCode, out } = await anwansi(words(`${line} --json`), { place });
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
@@ -75,11 +76,16 @@ test('unknown rules are refused in commands, in the library and in a genesis fil
     'dev --rules 8': 'USAGE',
     'run primes --rules 8': 'USAGE',
     'genesis new --rules 8': 'USAGE',
+    'dev --rules 6': 'NETWORK_RULES_TOO_OLD',
+    'dev --rules 6 --data-dir six': 'NETWORK_RULES_TOO_OLD',
+    'run primes --params {"from":0,"to":9} --rules 6': 'NETWORK_RULES_TOO_OLD',
     'node start --observer --data-dir eight --genesis eight.cbor': 'GENESIS_VERSION',
   };
   for (const [line, code] of Object.entries(refusals))
     expect(await real(line), line).toEqual([2, code]);
   await expect(async () => startNetwork({ rules: 8 })).rejects.toThrow(
-    'rules: expected 1 to 7, not 8',
+    'rules: expected a version up to 7, not 8',
   );
+  await expect(startNetwork({ rules: 6 })).rejects.toMatchObject({ code: 'NETWORK_RULES_TOO_OLD' });
+  expect(existsSync(join(directory, 'six'))).toBe(false);
 });

@@ -19,7 +19,6 @@ test('genesis new names the limit, and raises it only for a closed network', asy
     ['--closed', 2 ** 50, /can hold 1 PiB, .* 1,312 years/],
     ['--closed --epoch none', 2 ** 50, /can hold 1 PiB/],
     ['--closed --table-bytes 10TB', 1e13, /can hold 9.1 TiB, .* 11 years/],
-    ['--closed --epoch none --rules 3', undefined, /^(?!.*can hold)/s],
   ] as const) {
     expect((await cli('a', `${again} ${flags}`)).err, flags).toMatch(note);
     expect(await limit(), flags).toBe(bytes);

@@ -1,4 +1,4 @@
-// Goal: under rules 6, validators that return after a week have current chain time within a few blocks.
+// Goal: validators that return after a week have current chain time within a few blocks.
 // Writes then run once with a current date, and proofs from before and after the outage verify.
 // Method: four validator processes with keys of their own. Before the outage, all clocks are set back.
 import { afterAll, expect, test, vi } from 'vitest';
@@ -18,7 +18,7 @@ afterAll(network.remove);
 test('after a week without blocks, chain time jumps and each write runs once', async () => {
   const { now } = Date;
   const past = vi.spyOn(Date, 'now').mockImplementation(() => now() - outageMs);
-  await network.found('--rules 6');
+  await network.found('');
   await Promise.all(founders.map((name) => start(name, { nodeOptions: wrongClock(-outageMs) })));
   await advances(...founders);
   await network.createTable();

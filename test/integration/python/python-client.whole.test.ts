@@ -23,6 +23,7 @@ import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { pythonDriver, pythonPath } from '../../support/python-client.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
@@ -70,16 +71,20 @@ async function startSite(rules: number) {
   const { url } = network;
   const node = createClient({ url });
   const tables = await openTables({ node });
-  await tables.create('bank', { program: await buildExample('bank'), rows });
+  await tables.create('bank', { program: await buildExample('bank'), rows, tableFormat: 1 });
   return { url, node, tables, serve, genesis: network.genesis };
 }
 
 beforeAll(async () => {
-  [sites[5], sites[6]] = await Promise.all([startSite(5), startSite(6)]);
+  [sites[5], sites[defaultRules]] = await Promise.all([startSite(5), startSite(defaultRules)]);
   const [bank, wallets] = await Promise.all([buildExample('bank'), buildTableProgram(source)]);
   await Promise.all([
-    sites[6].tables.create('wallets', { program: wallets, rows, separator: '/' }),
-    sites[6].tables.create('wide', { program: bank, rows: [...rows, ...longRows], separator: '/' }),
+    sites[defaultRules].tables.create('wallets', { program: wallets, rows, separator: '/' }),
+    sites[defaultRules].tables.create('wide', {
+      program: bank,
+      rows: [...rows, ...longRows],
+      separator: '/',
+    }),
   ]);
 });
 afterAll(async () => {
@@ -170,7 +175,7 @@ type Scenario = {
   readonly name: string;
   /** How many cents must have arrived at the end. */
   readonly cents: number;
-  /** Whether it runs for every kind of table, and not only for `bank` on rules 6. */
+  /** Whether it runs for every kind of table, and not only for `bank` on the default rules. */
   readonly isForAll?: true;
   readonly run: (scene: ReturnType<typeof sceneOf>) => Promise<unknown>;
 };
@@ -338,11 +343,13 @@ const scenarios: readonly Scenario[] = [
 
 // It needs Python 3.11 with `cryptography`.
 describe.skipIf(pythonPath === undefined).each([
-  { rules: 6, table: 'bank' },
-  { rules: 6, table: 'wallets' },
+  { rules: defaultRules, table: 'bank' },
+  { rules: defaultRules, table: 'wallets' },
   { rules: 5, table: 'bank' },
 ])('$table on rules $rules', ({ rules, table }) => {
-  const chosen = scenarios.filter(({ isForAll }) => isForAll || (rules === 6 && table === 'bank'));
+  const chosen = scenarios.filter(
+    ({ isForAll }) => isForAll || (rules === defaultRules && table === 'bank'),
+  );
   for (const { name, cents, run } of chosen)
     for (const [language, own] of Object.entries(clients))
       test.concurrent(`${language}: ${name}`, async () => {
@@ -358,7 +365,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   type Fields = Record<string, unknown>;
   const call = (table: string, method: string, given: Fields, client: Fields = {}) =>
     driver.call<Fields>(method, {
-      client: { url: sites[6]!.url, trust: 'dev', ...client },
+      client: { url: sites[defaultRules]!.url, trust: 'dev', ...client },
       table,
       arguments: given,
     });
@@ -375,7 +382,11 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     ['ü/', {}],
     ['none/', {}],
   ])('proves the same rows of the range %s %o as the library', async (prefix, options) => {
-    const { rows, hasMore, proof } = await sites[6]!.tables.range('wide', prefix, options);
+    const { rows, hasMore, proof } = await sites[defaultRules]!.tables.range(
+      'wide',
+      prefix,
+      options,
+    );
     const { from: start, ...rest } = options as Fields;
     const found = await call('wide', 'range', { prefix, start, ...rest });
     expect(Object.entries(found.rows!)).toEqual(rows.map(({ key, value }) => [key, value]));
@@ -387,7 +398,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('rejects an altered or incomplete range, and a table without ranges', async () => {
-    const { url, tables } = sites[6]!;
+    const { url, tables } = sites[defaultRules]!;
     let first: Promise<ArrayBuffer> | undefined;
     const repeatsFirst: NodeLie = async (path, forward) => {
       if (!path.endsWith('/witness')) return undefined;
@@ -410,7 +421,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     const messages = new Array(1_000).fill({ key: 'rich', message: { to: 'full', cents: 1 } });
     const { version, outcomes } = await call('wide', 'apply', { id: 'full', messages });
     expect(outcomes).toHaveLength(1_000);
-    const { tables } = sites[6]!;
+    const { tables } = sites[defaultRules]!;
     expect(await tables.apply('wide', { id: 'full', messages })).toMatchObject({ version });
     expect((await tables.get('wide', 'full')).value).toEqual({ cents: 1_000 });
     const wrongEntry = call('wide', 'apply', { id: 'entry', messages, entry: 'transact' });
@@ -418,9 +429,14 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('leaves a long batch in doubt if the node serves a head of format 1 from the past', async () => {
-    const { tables } = sites[6]!;
-    await tables.create('converted', { program: await buildExample('bank'), rows });
-    const { apply, pay, replaying } = sceneOf(6, 'converted', clients.Python, clients.Python);
+    const { tables } = sites[defaultRules]!;
+    await tables.create('converted', { tableFormat: 1, program: await buildExample('bank'), rows });
+    const { apply, pay, replaying } = sceneOf(
+      defaultRules,
+      'converted',
+      clients.Python,
+      clients.Python,
+    );
     const stale = await replaying([tableKeys.head(tables.address('converted'))]);
     await tables.convert('converted');
     const write = { messages: new Array(33).fill(pay(1)) };
@@ -446,22 +462,24 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     [50, '50'],
     [1e9, '1024'],
   ])('raises its bid to an entry price of %i, within its limit', async (quoted, price) => {
-    const { apply, count } = sceneOf(6, 'bank', clients.Python, clients.Python);
+    const { apply, count } = sceneOf(defaultRules, 'bank', clients.Python, clients.Python);
     const { lie, answers } = dropsFirstBid();
     const quotes: NodeLie = async (path, forward) =>
       path.startsWith('/v1/accounts/')
         ? Response.json({ ...((await (await forward()).json()) as object), entryPrice: quoted })
         : undefined;
     expect(await apply({}, lie, quotes)).toMatchObject({ repeated: false });
-    expect(await sites[6]!.node.transaction(answers.at(-1)!.id!)).toMatchObject({ price });
+    expect(await sites[defaultRules]!.node.transaction(answers.at(-1)!.id!)).toMatchObject({
+      price,
+    });
     expect(await count()).toBe(1);
   });
 
   test('follows a program that is replaced while its transaction waits', async () => {
-    const { tables } = sites[6]!;
+    const { tables } = sites[defaultRules]!;
     await tables.create('replaced', { program: await buildExample('bank'), rows });
     const program = await otherBank();
-    const { apply, count } = sceneOf(6, 'replaced', clients.Python, clients.Python);
+    const { apply, count } = sceneOf(defaultRules, 'replaced', clients.Python, clients.Python);
     const { lie, answers } = dropsFirstBid(() => tables.configure('replaced', { program }));
     await apply({}, lie);
     // One bid was dropped, one was refused, and the third has the new program.
@@ -470,7 +488,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('submits a signed request, and reports a transaction that throws', async () => {
-    const { node, tables } = sites[6]!;
+    const { node, tables } = sites[defaultRules]!;
     const table = hex(tables.address('wallets'));
     const page = await openRequests({ node, trust: 'dev', table });
     const request = await page.sign(await createSigner(), 'k', { note: 'é' });
@@ -488,7 +506,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
 
   /** One client for a proxy with each list of lies. The lists can be changed later. */
   async function listOf(...lies: NodeLie[][]) {
-    const scene = sceneOf(6, 'wallets', clients.Python, clients.Python);
+    const scene = sceneOf(defaultRules, 'wallets', clients.Python, clients.Python);
     const bids = new Set<string>();
     const misdirected: string[] = [];
     const url = await Promise.all(
@@ -499,7 +517,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
           if (isSubmission(path)) bids.add(hex(request!.body));
           return undefined;
         });
-        const proxy = await lyingProxy(sites[6]!.url, own);
+        const proxy = await lyingProxy(sites[defaultRules]!.url, own);
         stops.unshift(proxy.stop);
         return { url: proxy.url, token_file: saved(token, token) };
       }),
@@ -580,7 +598,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('uses a signer, a key file, a token and a trust file', async () => {
-    const { node, tables, serve, genesis } = sites[6]!;
+    const { node, tables, serve, genesis } = sites[defaultRules]!;
     const seed = new Uint8Array(randomBytes(32));
     const { publicKey } = nativeKeys(seed);
     await transact({ node, actions: [{ kind: 'transfer', to: publicKey, tokens: 100_000n }] });

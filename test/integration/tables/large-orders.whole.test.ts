@@ -1,4 +1,4 @@
-// Goal: under rules 6, the client uses large orders by itself, and one bad message costs its neighbors little.
+// Goal: the client uses large orders by itself, and one bad message costs its neighbors little.
 // Method: the library over HTTP against four nodes in this process. Orders are counted as they are
 // submitted, and tokens in the writer's account.
 import { randomBytes } from 'node:crypto';
@@ -48,7 +48,7 @@ async function throwingBank(): Promise<Uint8Array> {
 }
 
 beforeAll(async () => {
-  network = await startTestNetwork({ inMemory: true, rules: 6 });
+  network = await startTestNetwork({ inMemory: true });
   node = createClient({ url: network.url });
   const submitTransaction: Client['submitTransaction'] = (signed, how) => {
     for (const action of signed.transaction.actions)
@@ -63,10 +63,11 @@ beforeAll(async () => {
   }));
   const program = await throwingBank();
   await tables.create('bank', {
+    tableFormat: 1,
     program,
     rows: [...rows, { key: 'broken', value: { cents: 'none' } }],
   });
-  await tables.create('bank2', { program, rows, tableFormat: 2 });
+  await tables.create('bank2', { program, rows });
 });
 afterAll(async () => {
   await network?.stop();
@@ -207,7 +208,7 @@ test.each([
 );
 
 test('the default budgets pay for new rows of format 2', async () => {
-  await tables.create('trie', { program: await throwingBank(), tableFormat: 2 });
+  await tables.create('trie', { program: await throwingBank() });
   const opening = (prefix: string): TableMessage[] =>
     Array.from({ length: 1_500 }, (_, at) => ({
       key: `${prefix}${at}`,

@@ -41,7 +41,7 @@ async function unreadableRows(node: AnwansiNode, table: Uint8Array): Promise<num
 }
 
 test('the report follows the loss of one disk after another', async () => {
-  const { nodes, start, stop, losePages } = await seatsOf(4, { version: 6 });
+  const { nodes, start, stop, losePages } = await seatsOf(4);
   await start([0, 1, 2, 3], sharing);
   const paged = await createTableAt(nodes[0]!, 'paged', null);
   const trie = await createTableAt(nodes[0]!, 'trie', null, 9, { separator: null });

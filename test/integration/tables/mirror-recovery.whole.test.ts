@@ -40,9 +40,9 @@ async function addVersion(): Promise<void> {
 }
 
 beforeAll(async () => {
-  site = await startMirrorSite(6, directory);
+  site = await startMirrorSite(directory);
   const rows = [{ key: 'a', value: { cents: 1 } }];
-  await site.tables.create('bank', { rows });
+  await site.tables.create('bank', { rows, tableFormat: 1 });
   await site.tables.create('trie', { rows, separator: '/' });
   await addVersion();
 });

@@ -36,7 +36,7 @@ const seed = Number(process.env.SEED ?? 1);
 const directory = temporaryFolder('feed');
 afterAll(() => removeTemporaryFolder(directory));
 
-const startSite = (rules: 4 | 5 | 6) => startMirrorSite(rules, directory);
+const startSite = () => startMirrorSite(directory);
 
 async function inDatabase<T>(
   file: string,
@@ -75,7 +75,7 @@ const replacing =
 const withoutRows = replacing(/versions\/\d+/, () => 'versions/999');
 
 test('a mirror needs no rows from its node around a conversion, or for an empty table', async () => {
-  const { tables, mirror, stop } = await startSite(6);
+  const { tables, mirror, stop } = await startSite();
   try {
     const { versions, steps } = await startHistory(tables, 'bank', seed);
     await mirror('bank', 'converted.db');
@@ -105,60 +105,59 @@ test('a mirror needs no rows from its node around a conversion, or for an empty 
   }
 });
 
-const allRules = isLong ? ([6, 5, 4] as const) : ([5, 4] as const);
-
-test.each(allRules)('a random history under rules %i equals its model', async (rules) => {
-  const { tables, mirror, stop } = await startSite(rules);
-  try {
-    const { random, versions, steps } = await startHistory(tables, 'bank', seed);
-    const file = `random-${rules}.db`;
-    let crashCount = 0;
-    const crashing = async (): Promise<MirrorDatabase> => {
-      const database = await openDatabase(join(directory, file), 'write');
-      let left = 5 + random.below(40);
-      const query: MirrorDatabase['query'] = (...call) =>
-        left-- > 0 ? database.query(...call) : Promise.reject('crash');
-      return { ...database, query };
-    };
-    const kinds = new Set<string>();
-    let since = 0;
-    const catchUp = async (): Promise<void> => {
-      for (let isDone = false; !isDone; crashCount += Number(!isDone)) {
-        isDone = await mirror('bank', file, { open: crashing }).then(Boolean, (error) =>
-          error === 'crash' ? false : Promise.reject(error),
+test.each([true, false])(
+  'a random history equals its model (converted: %s)',
+  async (isConverted) => {
+    const { tables, mirror, stop } = await startSite();
+    try {
+      const { random, versions, steps } = await startHistory(tables, 'bank', seed);
+      const file = `random-${isConverted}.db`;
+      let crashCount = 0;
+      const crashing = async (): Promise<MirrorDatabase> => {
+        const database = await openDatabase(join(directory, file), 'write');
+        let left = 5 + random.below(40);
+        const query: MirrorDatabase['query'] = (...call) =>
+          left-- > 0 ? database.query(...call) : Promise.reject('crash');
+        return { ...database, query };
+      };
+      const kinds = new Set<string>();
+      let since = 0;
+      const catchUp = async (): Promise<void> => {
+        for (let isDone = false; !isDone; crashCount += Number(!isDone)) {
+          isDone = await mirror('bank', file, { open: crashing }).then(Boolean, (error) =>
+            error === 'crash' ? false : Promise.reject(error),
+          );
+          expect(crashCount).toBeLessThan(200);
+        }
+        const seen = await watched(tables, 'bank', versions, { since });
+        expect(seen).toHaveLength(versions.length - 1 - since);
+        for (const one of seen) kinds.add(one.split(' ')[1]!);
+        since = versions.length - 1;
+        expect(await inDatabase(file, (database) => checkMirror(database, 'bank', versions))).toBe(
+          since,
         );
-        expect(crashCount).toBeLessThan(200);
+      };
+      for (const round of [0, 1]) {
+        const order = stepKinds
+          .map((kind) => ({ kind, rank: random.below(1e6) }))
+          .sort((a, b) => a.rank - b.rank);
+        for (const [at, { kind }] of order.entries()) {
+          if (isConverted && round === 0 && at === 3) await steps.convert();
+          await steps[kind]();
+        }
+        await catchUp();
+        if (round === 0) await steps.recreate(isConverted ? '-' : undefined);
       }
-      const seen = await watched(tables, 'bank', versions, { since });
-      expect(seen).toHaveLength(versions.length - 1 - since);
-      for (const one of seen) kinds.add(one.split(' ')[1]!);
-      since = versions.length - 1;
-      expect(await inDatabase(file, (database) => checkMirror(database, 'bank', versions))).toBe(
-        since,
-      );
-    };
-    for (const round of [0, 1]) {
-      const order = stepKinds
-        .map((kind) => ({ kind, rank: random.below(1e6) }))
-        .sort((a, b) => a.rank - b.rank);
-      for (const [at, { kind }] of order
-        .slice(0, round === 1 && rules === 4 ? 2 : undefined)
-        .entries()) {
-        if (rules === 6 && round === 0 && at === 3) await steps.convert();
-        await steps[kind]();
-      }
-      await catchUp();
-      if (round === 0) await steps.recreate(rules === 6 ? '-' : undefined);
+      expect(kinds.delete('conversion')).toBe(isConverted);
+      expect([...kinds].sort()).toEqual(['batch', 'delete', 'edit', 'orders']);
+      expect(crashCount).toBeGreaterThan(2);
+    } finally {
+      await stop();
     }
-    expect(kinds.delete('conversion')).toBe(rules === 6);
-    expect([...kinds].sort()).toEqual(['batch', 'delete', 'edit', 'orders']);
-    expect(crashCount).toBeGreaterThan(2);
-  } finally {
-    await stop();
-  }
-});
+  },
+);
 
-describe.each(isLong ? [1, 2] : [1])('one history in format %i', (format) => {
+describe.each(isLong ? [2, 1] : [2])('one history in format %i', (format) => {
   let site: Awaited<ReturnType<typeof startSite>>;
   let history: Awaited<ReturnType<typeof startHistory>>;
   let oldHead: Uint8Array;
@@ -175,9 +174,12 @@ describe.each(isLong ? [1, 2] : [1])('one history in format %i', (format) => {
 
   beforeAll(async () => {
     for (const file of readdirSync(directory)) rmSync(join(directory, file), { recursive: true });
-    site = await startSite(format === 1 ? 5 : 6);
+    site = await startSite();
     history = await startHistory(site.tables, 'bank', seed, format === 1 ? undefined : '-');
-    await site.tables.create('other', { rows: [{ key: 'a', value: 1 }] });
+    await site.tables.create('other', {
+      tableFormat: format === 1 ? 1 : 2,
+      rows: [{ key: 'a', value: 1 }],
+    });
     await history.steps.grow();
     await site.mirror('bank', 'early.db', { since: 1 }, (url, ask) => {
       if (!url.includes('/state/')) return undefined;

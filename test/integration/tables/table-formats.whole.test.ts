@@ -1,5 +1,5 @@
 // Goal: users create tables of format 2 and convert others, and no view shows a conversion as an edit.
-// Method: the commands and the library over HTTP against four nodes in this process, under rules 6.
+// Method: the commands and the library over HTTP against four nodes in this process.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -23,7 +23,7 @@ let node: Client;
 let tables: TableAccount;
 
 beforeAll(async () => {
-  network = await startTestNetwork({ rules: 6 });
+  network = await startTestNetwork();
   node = createClient({ url: network.url });
   tables = await openTables({ node, onAdvice: (text) => advice.push(text) });
 });
@@ -60,6 +60,18 @@ test('a separator makes a table of format 2, which its status shows', async () =
   expect(await tables.status('split')).toMatchObject({ tableFormat: 2, separator: '/', pages: 0 });
 });
 
+test('a row proof of a new table shows no other row, unlike one of format 1', async () => {
+  writeFileSync(join(directory, 'two.csv'), 'id,cents\nama,5\nneighbor,6\n');
+  const from = '--program none --from two.csv --key id';
+  const showsNeighbor = async (name: string) =>
+    Buffer.from((await tables.get(name, 'ama')).proof).includes('neighbor');
+  await expectLines([`table create two ${from} --table-format 1`, 0, /2 rows in 1 page/]);
+  expect(await showsNeighbor('two')).toBe(true);
+  await tables.delete('two');
+  await expectLines([`table create two ${from}`, 0, /2 rows\n/]);
+  expect(await showsNeighbor('two')).toBe(false);
+});
+
 test('an import in several batches is sorted by path', async () => {
   const given = ['a/4', 'a/2', 'a/3', 'a/1'].map((key) => ({ key, value: 1 }));
   const created = await tables.create('sorted', { rows: given, separator: '/', batchBytes: 20 });
@@ -71,7 +83,7 @@ test('an import in several batches is sorted by path', async () => {
 
 test('owners approve a conversion, and its record is never shown as an edit', async () => {
   const owners = [0, 1].map((at) => devAccount(at).publicKey);
-  const created = await tables.create('joint', { rows, owners, threshold: 2 });
+  const created = await tables.create('joint', { tableFormat: 1, rows, owners, threshold: 2 });
   expect(created).toMatchObject({ tableFormat: 1, separator: null, pages: 1 });
   await expectLines(
     ['table convert dev0/joint --account dev2', 2, /TABLE_NOT_OWNER/],
@@ -95,11 +107,11 @@ test('owners approve a conversion, and its record is never shown as an edit', as
 });
 
 test.each(['edit', 'earlier'])('a node cannot pass off a conversion as begun: %s', async (name) => {
-  await tables.create(name, { rows });
+  await tables.create(name, { rows, tableFormat: 1 });
   if (name === 'earlier') {
     await tables.convert(name);
     await tables.delete(name);
-    await tables.create(name);
+    await tables.create(name, { tableFormat: 1 });
   }
   const session = await openSession({ node });
   const table = tables.address(name);
@@ -118,7 +130,7 @@ test.each(['edit', 'earlier'])('a node cannot pass off a conversion as begun: %s
 });
 
 test('a sealed table keeps its format', async () => {
-  await tables.create('fixed', { seal: true });
+  await tables.create('fixed', { seal: true, tableFormat: 1 });
   await expect(tables.convert('fixed')).rejects.toMatchObject({
     code: 'TABLE_SEALED',
     mayBeApplied: false,
@@ -128,7 +140,11 @@ test('a sealed table keeps its format', async () => {
 test('a conversion is suggested once, and one that was interrupted is not sent again', async () => {
   const note = 'x'.repeat(16_000);
   const wide = Array.from({ length: 256 }, (_, at) => ({ key: `${at}`, value: { note } }));
-  await tables.create('large', { program: await buildExample('bank'), rows: [...rows, ...wide] });
+  await tables.create('large', {
+    tableFormat: 1,
+    program: await buildExample('bank'),
+    rows: [...rows, ...wide],
+  });
   expect(advice).toEqual([]);
   const writer = tables.writer('large');
   for (const to of 'bc') await writer.send({ key: 'a', message: { to, cents: 1 } });

@@ -1,6 +1,6 @@
 // Goal: a job over a table runs on the version that the verifier reports, and a transition can be
 // re-executed.
-// Method: run the commands against `dev` under rules 4. Repeat each comparison with another version, a
+// Method: run the commands against `dev`. Repeat each comparison with another version, a
 // changed file or a changed record. The last test runs without the network.
 
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -47,7 +47,7 @@ async function done(line: string, query?: string) {
 }
 
 beforeAll(async () => {
-  dev = await startDev('--rules 4 --nodes 4', { place });
+  dev = await startDev('--nodes 4', { place });
   const program = await releasedBank();
   api = dev.api;
   tables = await openTables({ node: createClient({ url: api }) });

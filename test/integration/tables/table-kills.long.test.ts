@@ -16,7 +16,7 @@ afterAll(() => fleet?.remove());
 test('transitions and their pages survive kill -9', {
   timeout: 600_000,
 }, async () => {
-  fleet = await startFleet(4, { rules: 4 });
+  fleet = await startFleet(4);
   const tables = await openTables({ node: fleet.client(0) });
   const program = (await loadProgram('bank', () => '/nowhere')).bytes;
   const rows = Array.from({ length: count }, (_, at) => ({

@@ -27,7 +27,7 @@ let tables: TableAccount;
 let program: Uint8Array;
 
 beforeAll(async () => {
-  network = await startTestNetwork({ rules: 5 });
+  network = await startTestNetwork();
   node = createClient({ url: network.url });
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
@@ -43,7 +43,6 @@ test('owners approve an edit and a seal by running the same command', async () =
     [0, 'configure --owners dev0 dev1', 2, 'need a threshold'],
     [0, 'configure --owners dev0 dev1 --threshold 3', 2, 'from 1 to 2'],
     [0, 'configure --owners dev0 dev1 dev2 --threshold 2 --bulk owners', 0, '2 of 3 owners'],
-    [0, 'convert', 2, 'needs rules 6, but the network runs rules 5'],
     [0, 'delete', 5, 'approval 1 of 2'],
     [1, 'apply --edit --each {"cents":5}', 5, 'approved a different change'],
     [3, 'status', 0, 'pending  edit'],
@@ -68,15 +67,6 @@ test('owners approve an edit and a seal by running the same command', async () =
     ]);
   }
 });
-
-test.each([{ tableFormat: 2 as const }, { separator: '/' }])(
-  'a table with %j is refused under rules 5',
-  (format) =>
-    expect(tables.create('new', format)).rejects.toMatchObject({
-      code: 'TABLE_FORMAT_UNSUPPORTED',
-      message: expect.stringContaining('runs rules 5'),
-    }),
-);
 
 test('a table is sealed after its load, and its groups are audited and run again', async () => {
   const { root, control } = await tables.create('fixed', { program, rows, seal: true });

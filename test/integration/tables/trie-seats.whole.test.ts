@@ -74,7 +74,7 @@ async function accountsAt(node: AnwansiNode, table: Uint8Array) {
 }
 
 test('every kind of write works on shares, and seats repair lost and damaged files', async () => {
-  const { nodes, start, stop, losePages, directoryOf } = await seatsOf(4, { version: 6 });
+  const { nodes, start, stop, losePages, directoryOf } = await seatsOf(4);
   await start(seats, sharing);
   const node = nodes[0]!;
   const table = await createTableAt(node, 'bank', bank);
@@ -125,7 +125,7 @@ test('every kind of write works on shares, and seats repair lost and damaged fil
 });
 
 test('a holder that lies about witnesses and claims changes no row, and stops no repair', async () => {
-  const { nodes, start, stop, losePages } = await seatsOf(4, { version: 6 });
+  const { nodes, start, stop, losePages } = await seatsOf(4);
   let lieCount = 0;
   /** By turns: a changed witness, one that shows nothing, and none. */
   const forged = (honest: Uint8Array): Uint8Array => {
@@ -171,7 +171,7 @@ test.each([1, 0])(
   'the rows of a group outlive its voters, if %i of them keeps its disk',
   async (survivors) => {
     // No seat is late, so only two are drawn.
-    const { nodes, start, stop, losePages } = await seatsOf(4, { version: 6 }, 600_000);
+    const { nodes, start, stop, losePages } = await seatsOf(4, {}, 600_000);
     /** While this is set, seats get no patches, and only the rows of this root. */
     let allowed: string | null = null;
     const withholding = (options: NodeOptions): NodeOptions => {

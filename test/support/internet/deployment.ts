@@ -7,6 +7,7 @@ import { nativeKeys } from '../../../node/base/crypto.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { newPlace, type Place, type Started, startAnwansi } from '../cli/anwansi-process.ts';
+import { rewriteGenesis } from '../nodes/old-rules.ts';
 import { until } from '../until.ts';
 import { wrongClock } from '../wrong-clock.ts';
 import { openWideArea, type WideArea } from './wide-area.ts';
@@ -66,7 +67,7 @@ export async function withDeployment<T>(
     await Promise.all(
       nodes.map((node) => outputOf(node.command('node', 'init', '--data-dir', node.directory))),
     );
-    await startNetwork(nodes.slice(0, seatCount), options);
+    await startNetwork(nodes.slice(0, seatCount), options, place.directory);
     return await use({ area, nodes, directory: place.directory });
   } finally {
     await Promise.allSettled(processes.map(kill));
@@ -95,13 +96,14 @@ async function kill({ child, ended }: Started): Promise<void> {
 async function startNetwork(
   validators: readonly DeployedNode[],
   { ageMs = 0, rules }: DeploymentOptions,
+  folder: string,
 ): Promise<void> {
   const files = validators.map(({ directory }) => join(directory, 'validator.json'));
   const accounts = validators.map(({ user }) => `${hex(user.publicKey)}=1000000000`);
   const begin = new Date(Date.now() - ageMs).toISOString().replace(/\.\d+/, '');
   const words = ['--validator', ...files, '--account', ...accounts, '--begin', begin];
-  if (rules !== undefined) words.push('--rules', `${rules}`);
   await outputOf(validators[0]!.command('genesis', 'new', ...words));
+  if (rules !== undefined) rewriteGenesis(folder, rules);
   await Promise.all(validators.map((node) => node.start()));
   for (const { client } of validators)
     await until('the validators are connected', async () => {

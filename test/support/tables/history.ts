@@ -29,7 +29,7 @@ function transferred(before: ModelRows, transfers: readonly Transfer[]): ModelRo
   return rows;
 }
 
-/** With a separator, the table has format 2. */
+/** With a separator, the table has format 2, and otherwise format 1. */
 export async function startHistory(
   tables: TableAccount,
   name: string,
@@ -54,7 +54,11 @@ export async function startHistory(
     versions.push(Object.fromEntries(rows.filter(([, value]) => value !== null)) as ModelRows);
   };
   const create = async (separator?: string): Promise<void> => {
-    await tables.create(name, { program: programs[0], separator });
+    await tables.create(name, {
+      program: programs[0],
+      separator,
+      tableFormat: separator === undefined ? 1 : 2,
+    });
   };
   const fill = async (): Promise<void> => {
     await edit([

@@ -11,8 +11,8 @@ export type Lie = (
   ask: (url: string) => Promise<Response>,
 ) => Promise<Response> | undefined;
 
-export async function startMirrorSite(rules: 4 | 5 | 6, directory: string) {
-  const network = await startTestNetwork({ inMemory: true, rules });
+export async function startMirrorSite(directory: string) {
+  const network = await startTestNetwork({ inMemory: true });
   const client = (lie?: Lie) =>
     createClient({
       url: network.url,

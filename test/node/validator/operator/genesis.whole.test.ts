@@ -122,7 +122,7 @@ test('an existing genesis is not overwritten without --force', async () => {
   }
 });
 
-test('a new network has version 7, unless it is free and open to all or asks for version 1', async () => {
+test('a new network has version 7, unless it is free and open to all', async () => {
   const words = ['--validator', ...four];
   // The only submitter cannot afford two seats, which would be enough to halt the network.
   expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
@@ -130,31 +130,31 @@ test('a new network has version 7, unless it is free and open to all or asks for
     epochMs: 86_400_000,
     leastBond: 501n,
   });
-  expect(await made([...words, '--rules', '1'])).toMatchObject({
-    version: 1,
-    parameters: devParameters,
-  });
   const free = [...words, '--contracts', 'none'];
-  expect(await made(free)).toMatchObject({ version: 1 });
+  expect(await made(free)).toMatchObject({ version: 1, parameters: devParameters });
+  expect(await made([...free, '--rules', '1'])).toMatchObject({ version: 1 });
   expect(await made([...free, '--account', `${four[0]}=1`])).toMatchObject({
     version: 7,
     epochMs: 0,
   });
 });
 
-test('version 2 has a minimum fee, and requires named submitters if jobs are free', async () => {
+test('a network has a minimum fee, and old rules are refused unless it is free', async () => {
   const account = `${four[0]}=1`;
-  const words = ['--validator', ...four, '--rules', '2'];
+  const words = ['--validator', ...four];
   const priced = await made([...words, '--account', account, '--least-fee', '10']);
-  expect(priced).toMatchObject({ version: 2, leastFee: 10n });
+  expect(priced).toMatchObject({ leastFee: 10n });
   expect(await made(words)).toMatchObject({ leastFee: 1n });
   const free = [...words, '--contracts', 'none'];
   expect(await made([...free, '--account', account])).toMatchObject({ leastFee: 0n });
   for (const [refused, because] of [
-    [free, 'nobody could submit jobs'],
-    [[...free, '--account', `${four[0]}=0`], 'nobody could submit jobs'],
+    [[...free, '--rules', '7'], 'nobody could submit jobs'],
+    [[...free, '--account', `${four[0]}=0`, '--rules', '7'], 'nobody could submit jobs'],
     [[...words, '--least-fee', '1.5'], 'expected a whole number of tokens'],
-    [['--validator', ...four, '--rules', '1', '--least-fee', '10'], '--least-fee needs --rules 2'],
+    [[...free, '--least-fee', '10'], '--least-fee is not possible in a free network'],
+    [[...free, '--table-bytes', '10'], '--table-bytes is not possible in a free network'],
+    [[...free, '--rules', '6'], 'NETWORK_RULES_TOO_OLD'],
+    [[...words, '--rules', '1'], 'NETWORK_RULES_TOO_OLD'],
   ] as const) {
     const { exitCode, err } = await run(['genesis', 'new', '--force', ...refused]);
     expect([exitCode, err]).toEqual([2, expect.stringContaining(because)]);
@@ -162,13 +162,12 @@ test('version 2 has a minimum fee, and requires named submitters if jobs are fre
 });
 
 test('--epoch and --least-bond set the epoch length and minimum bond, and are validated', async () => {
-  const words = ['--validator', ...four, '--rules', '2'];
+  const words = ['--validator', ...four];
   expect(await made([...words, '--epoch', 'none'])).toMatchObject({ epochMs: 0, leastBond: 0n });
   const changing = [...words, '--epoch', '1d', '--least-bond', '1000'];
   expect(await made(changing)).toMatchObject({ epochMs: 86_400_000, leastBond: 1_000n });
   expect(await made([...words, '--epoch', '90s'])).toMatchObject({ epochMs: 90_000 });
   for (const [refused, because] of [
-    [['--validator', ...four, '--rules', '1', '--epoch', '1d'], '--epoch needs --rules 2'],
     [[...words, '--epoch', 'none', '--least-bond', '5'], '--least-bond needs'],
     [[...words, '--epoch', '2s'], 'not the length of an epoch'],
     [[...words, '--epoch', '367d'], 'not the length of an epoch'],

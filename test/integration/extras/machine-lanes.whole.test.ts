@@ -1,4 +1,4 @@
-// Goal: on a real network under rules 4, turns share lanes in real sandboxes, a transaction that fails
+// Goal: on a real network, turns share lanes in real sandboxes, a transaction that fails
 // in its block is reported as failed, and deleting a machine removes everything it holds.
 // Method: the client library on an embedded network, with the example programs.
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -12,7 +12,7 @@ import { buildMachine } from '../../support/machines/programs.ts';
 let network: Awaited<ReturnType<typeof startNetwork>>;
 let account: MachineAccount;
 beforeAll(async () => {
-  network = await startNetwork({ seats: 4, rules: 4 });
+  network = await startNetwork({ seats: 4 });
   account = await openAccount({ node: network.node });
 });
 afterAll(() => network.stop());
