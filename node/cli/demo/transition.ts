@@ -13,12 +13,12 @@ import { validatorsOf } from '../table/split-lines.ts';
 import { accountKey, openingCents, tableTerms } from './accounts.ts';
 import { type CheckedRow, checkRow } from './check.ts';
 
-/** Enough rows and messages for more parts than there are lanes (Z12). */
+/** With the fuel below, enough messages for four parts, more than there are lanes (Z109). */
 const accountCount = 2_400;
 /** The bank pays one percent. */
 const closingCents = 10_100;
 /** Given limits save the local trial run that would estimate them. */
-const batchLimits = { fuel: 2n ** 20n, budget: 1_000_000n };
+const batchLimits = { fuel: 1_500_000n, budget: 1_000_000n };
 
 /** One lane of one of the transition's jobs, in the released form of `demo --json`. */
 type DemoLane = {

@@ -135,8 +135,3 @@ export function noQuorum(status: Attendance): ClientError {
     missing: missingSeats(status),
   });
 }
-
-/** The network's current rules version. Older nodes only know the version in the genesis. */
-export function rulesOf(status: Pick<Status, 'rules'>, genesis: Pick<Genesis, 'version'>): number {
-  return status.rules ?? genesis.version;
-}

@@ -1,6 +1,6 @@
 // Goal: docs/extras/machines.md works as written, and nothing is lost in notes, in jobs started by machines,
 // or after kill -9.
-// Method: use the command line and the client against four real processes under rules 3, with real
+// Method: use the command line and the client against four real processes, with real
 // TypeScript programs.
 import { execFileSync } from 'node:child_process';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
@@ -22,7 +22,7 @@ const terminal = new Terminal();
 const { place } = terminal;
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await startFleet(4, { rules: 3 });
+  fleet = await startFleet(4);
 });
 afterAll(async () => {
   await fleet.remove();
@@ -150,7 +150,7 @@ test('a program test can advance time, and plain data is never accepted as a rep
   expect((await run(['program', 'test', 'alarm'])).out).toContain('1 passed');
 });
 
-test('jobs under rules 3 have receipts that the second implementation also accepts', async () => {
+test('jobs have receipts that the second implementation also accepts', async () => {
   const job = ['primes', '--params', '{"from":0,"to":100}', '--receipt', 'a.receipt'];
   expect((await run(['run', ...job, '--api', fleet.client(1).url])).out).toBe('25');
   for (const file of ['a.receipt', 'count.proof'])

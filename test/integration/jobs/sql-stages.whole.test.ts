@@ -113,20 +113,15 @@ describe('a receipt reveals only the result', () => {
   });
 
   test.runIf(isLong).each([
-    { seats: 7, rules: 4, loss: 1e-9 },
-    { seats: 7, rules: 3, loss: 'none' },
-    { seats: 4, rules: 2, loss: 1e-9 },
-    { seats: 4, rules: 1, loss: 1e-9 },
-  ] as const)(
-    'on $seats seats, with rules $rules and loss $loss',
-    async ({ loss, ...settings }) => {
-      const other = await startNetwork(settings);
-      onTestFinished(other.stop);
-      const tables = { orders: orders['three items'], customers };
-      const { rows, receipt } = await sql(join, { ...other, loss, tables });
-      expect([rows, hasSecret(receipt)]).toEqual([joined, false]);
-    },
-  );
+    { seats: 7, loss: 1e-9 },
+    { seats: 7, loss: 'none' },
+  ] as const)('on $seats seats, with loss $loss', async ({ loss, ...settings }) => {
+    const other = await startNetwork(settings);
+    onTestFinished(other.stop);
+    const tables = { orders: orders['three items'], customers };
+    const { rows, receipt } = await sql(join, { ...other, loss, tables });
+    expect([rows, hasSecret(receipt)]).toEqual([joined, false]);
+  });
 
   test('or there is none, if the network has more lanes than the fillers allow for', async () => {
     const status: Client['status'] = async (asking) => ({

@@ -16,6 +16,8 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 const rows = Array.from({ length: 2_400 }, (_, at) => ({ key: `k${at}`, value: { cents: 1 } }));
+/** The declared fuel of a message decides the number of parts (Z109). This gives four. */
+const fuel = 1_500_000n;
 type Round = NonNullable<TableView['run']> & { progress: RoundProgress };
 const isRound = (run: TableView['run']): run is Round => run?.stage === 'step' && !!run.progress;
 const isRedrawn = (run: TableView['run']) => isRound(run) && run.progress.redraws > 0;
@@ -45,7 +47,7 @@ async function observeRound(
     runs.push((await tables.status('t')).run);
     return render(...call);
   });
-  await tables.apply('t', { each: { kind: 'interest' } });
+  await tables.apply('t', { each: { kind: 'interest' }, fuel });
   return runs.filter(isRound);
 }
 

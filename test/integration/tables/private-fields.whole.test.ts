@@ -14,6 +14,7 @@ import { allCommands } from '../../../node/cli/commands.ts';
 import { seatDirectory } from '../../../node/validator/runtime/dev-network.ts';
 import { checkOpening } from '../../../node/verifier/tables/opening.ts';
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
@@ -68,7 +69,13 @@ async function stopAll(): Promise<void> {
 beforeAll(async () => {
   const seats = 4;
   const nonce = randomBytes(32);
-  const genesis = devGenesis({ seats, nonce, timeMs: Date.now(), version: 6, keysOf: nativeKeys });
+  const genesis = devGenesis({
+    seats,
+    nonce,
+    timeMs: Date.now(),
+    version: defaultRules,
+    keysOf: nativeKeys,
+  });
   const kept = { genesis, directory: networkFolder };
   const network = await startTestNetwork({ seats, nonce, kept });
   stops.push(network.stop);

@@ -210,9 +210,14 @@ test('a row proof that is replaced is kept', async () => {
   expect(readFileSync(path('closing'))).not.toEqual(first);
 });
 
-test('offline, a job is checked against the page list, and a query against an export', async () => {
+test('offline, a job needs an export, or in format 1 only the page list', async () => {
+  await tables.create('paged', { rows: [{ key: 'a', value: { cents: 10 } }], tableFormat: 1 });
+  await done('run wordcount --table paged --receipt paged');
   await dev.stop();
-  expect((await done('verify words --trust dev --table words.table')).out).toContain('version 2');
+  expect((await done('verify paged --trust dev --table paged.table')).out).toContain('version 1');
+  const words = 'verify words --trust dev --table words.table';
+  expect((await anwansi(words)).err).toContain('TABLE_ROWS_NEEDED');
+  expect((await done(`${words} --rows now.jsonl`)).out).toContain('version 2');
   const needy = await anwansi('verify now --trust dev --table now.table');
   expect(needy).toMatchObject({ exitCode: 5, err: expect.stringContaining('TABLE_ROWS_NEEDED') });
   await done('verify now --trust dev --table now.table --rows now.jsonl');
@@ -222,9 +227,9 @@ test('offline, a job is checked against the page list, and a query against an ex
   const unrun = await anwansi('verify transition --trust dev --reexecute 1');
   expect(unrun).toMatchObject({ exitCode: 5, out: expect.stringContaining('TABLE_NOT_RUN') });
 
-  const saved = readFileSync(path('words.table'));
-  for (const at of [saved.indexOf('"cents":10'), saved.indexOf('bank'), saved.length - 40]) {
+  const saved = readFileSync(path('paged.table'));
+  for (const at of [saved.indexOf('"cents":10'), saved.indexOf('paged'), saved.length - 40]) {
     writeFileSync(path('changed'), saved.with(at, saved[at]! ^ 1));
-    expect((await anwansi('verify words --trust dev --table changed')).exitCode, `${at}`).toBe(4);
+    expect((await anwansi('verify paged --trust dev --table changed')).exitCode, `${at}`).toBe(4);
   }
 });

@@ -351,6 +351,20 @@ test('the error for a lost version says why it was not kept for a day', async ()
   expect((await command('status', bank)).out).toMatch(/history .* instead of a day/);
 });
 
+test('a new table gets format 1 with a note about its proofs, and cannot have format 2', async () => {
+  const advice: string[] = [];
+  const advised = await openTables({ node, onAdvice: (text) => advice.push(text) });
+  expect(await advised.create('paged')).toMatchObject({ tableFormat: 1 });
+  expect(advice).toEqual([expect.stringContaining('shows up to 1,023 other rows')]);
+  const refusal = {
+    code: 'TABLE_FORMAT_UNSUPPORTED',
+    message: expect.stringContaining('runs rules 5'),
+  };
+  for (const format of [{ tableFormat: 2 as const }, { separator: '/' }])
+    await expect(tables.create('new', format)).rejects.toMatchObject(refusal);
+  await expect(tables.convert('paged')).rejects.toMatchObject(refusal);
+});
+
 test('the client does not seal old settings', async () => {
   const { old, deceived } = await staleSettings(node);
   const sealed = await deceived.configure('stock', { seal: true });

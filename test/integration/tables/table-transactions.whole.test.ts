@@ -1,5 +1,5 @@
 // Goal: the library and the commands send transactions, and report only the outcomes that are proved.
-// Method: four nodes with rules 6 in this process, over HTTP. Changes are recorded as they are submitted.
+// Method: four nodes in this process, over HTTP. Changes are recorded as they are submitted.
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -70,7 +70,7 @@ const writeLines = (name: string, lines: readonly unknown[]): void =>
   writeFileSync(join(directory, name), lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
 
 beforeAll(async () => {
-  network = await startTestNetwork({ inMemory: true, rules: 6 });
+  network = await startTestNetwork({ inMemory: true });
   const client = createClient({ url: network.url });
   const submitTransaction: Client['submitTransaction'] = (signed, how) => {
     for (const action of signed.transaction.actions)
@@ -88,8 +88,8 @@ beforeAll(async () => {
   await Promise.all([
     creator.create('sums', { program: programs.transact }),
     creator.create('both', { program: programs.both }),
-    creator.create('live', { program: programs.step, tableFormat: 2 }),
-    creator.create('paged', { program: programs.step }),
+    creator.create('live', { program: programs.step }),
+    creator.create('paged', { program: programs.step, tableFormat: 1 }),
   ]);
 });
 beforeEach(async () => {
@@ -187,7 +187,7 @@ test('a large batch with an id stays in doubt if its table has been replaced by 
   await tables.create('gone', { program: programs.transact });
   await tables.apply('gone', request);
   await tables.delete('gone');
-  await tables.create('gone', { program: programs.step });
+  await tables.create('gone', { program: programs.step, tableFormat: 1 });
   await expect(tables.apply('gone', request)).rejects.toMatchObject({
     code: 'TABLE_NOT_SMALL',
     mayBeApplied: true,
@@ -197,7 +197,7 @@ test('a large batch with an id stays in doubt if its table has been replaced by 
 test('proofs from before a conversion do not show that a large batch with an id had no effect', async () => {
   const request = { id: 'late', messages: new Array(40).fill(add('a')) };
   const inDoubt = { code: 'TABLE_NOT_SMALL', mayBeApplied: true };
-  await tables.create('late', { program: programs.step });
+  await tables.create('late', { program: programs.step, tableFormat: 1 });
   const table = tables.address('late');
   const { proof } = await tables.get('late', '-');
   const earlier = new Map<string, Uint8Array>();

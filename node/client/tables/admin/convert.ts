@@ -34,7 +34,7 @@ export async function convertTable(
   let isInDoubt = false;
   try {
     const status = await session.node.status({ signal: session.signal });
-    checkHasFormat2(session, status);
+    checkHasFormat2(status);
     const head = await latestHead(session, table);
     checkConvertible(session, head);
     const { run, queue, timeMs } = await liveTable(session, table);

@@ -3,9 +3,7 @@ import { utf8 } from '../../../../protocol/bytes.ts';
 import { separatorBytesMax } from '../../../../protocol/table/trie/path.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
-import { rulesOf } from '../../http/catch-up.ts';
 import type { Status } from '../../http/http.ts';
-import type { TableSession } from '../session.ts';
 
 /** How a new table stores its rows. Format 2 needs protocol version 6. */
 export type TableFormatOptions = {
@@ -16,8 +14,7 @@ export type TableFormatOptions = {
 };
 
 /** @throws TableError TABLE_FORMAT_UNSUPPORTED */
-export function checkHasFormat2({ genesis }: TableSession, status: Pick<Status, 'rules'>): void {
-  const rules = rulesOf(status, genesis);
+export function checkHasFormat2({ rules }: Pick<Status, 'rules'>): void {
   if (!featuresOf(rules).trieTables)
     throw new TableError(
       'TABLE_FORMAT_UNSUPPORTED',

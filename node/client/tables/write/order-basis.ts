@@ -53,7 +53,6 @@ export function hasLargeOrders({ genesis }: TableSession, status?: Pick<Status, 
 
 /** Whether a group may have to wait for a validator that is down. With certificates, none does. */
 export function waitsForDownSeat(
-  { genesis }: Pick<TableSession, 'genesis'>,
   status: Pick<Status, 'rules' | 'heard' | 'seats'> | undefined,
 ): boolean {
   if (status === undefined || featuresOf(status.rules).certificateLanes) return false;

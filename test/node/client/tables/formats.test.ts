@@ -7,7 +7,6 @@ import {
 } from '../../../../node/client/tables/admin/formats.ts';
 import { suggestConversion } from '../../../../node/client/tables/legacy/paged-writes.ts';
 import type { OrderBasis } from '../../../../node/client/tables/session.ts';
-import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
 
 const current = { hasTransact: false, hasFormat2: true };
 
@@ -47,11 +46,10 @@ test.each([
   [6, { pages: 0 }, 0],
   [6, { pages: 64, control: { threshold: null } }, 0],
   [5, { pages: 64 }, 0],
-])('under rules %i, a table of %j gets %i suggestions', (version, head, count) => {
+])('under rules %i, a table of %j gets %i suggestions', (rules, head, count) => {
   const table = new Uint8Array(32);
-  const genesis = devGenesis({ seats: 4, nonce: table, timeMs: 0, version });
   const given: string[] = [];
-  const basis = { head, status: {} } as OrderBasis;
-  suggestConversion({ genesis, advise: (text) => given.push(text) }, table, basis);
+  const basis = { head, status: { rules } } as OrderBasis;
+  suggestConversion({ advise: (text) => given.push(text) }, table, basis);
   expect(given).toHaveLength(count);
 });

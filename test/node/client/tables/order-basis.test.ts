@@ -3,14 +3,11 @@
 // Method: ask with the status of a node that has heard from three or four validators.
 import { expect, test } from 'vitest';
 import { waitsForDownSeat } from '../../../../node/client/tables/write/order-basis.ts';
-import { hiddenWorld } from '../../../support/ledger/world.ts';
-
-const session = { genesis: hiddenWorld(4, 1, { version: 6 }).genesis };
 
 test.each([
   [6, [0, 1, 2], true],
   [6, [0, 1, 2, 3], false],
   [7, [0, 1, 2], false],
 ])('with rules %i and the validators %j of four, groups wait: %s', (rules, heard, expected) => {
-  expect(waitsForDownSeat(session, { rules, heard, seats: 4 })).toBe(expected);
+  expect(waitsForDownSeat({ rules, heard, seats: 4 })).toBe(expected);
 });
