@@ -17,6 +17,7 @@ import { leastFee, pricingOf } from '../../protocol/ledger/contract-calls.ts';
 import { contractNames } from '../../protocol/ledger/genesis.ts';
 import { fuelCallMax, fuelMax } from '../../protocol/params.ts';
 import { devGenesis } from '../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 
 const tokens = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 const anyFuelItem = fc.oneof(
@@ -214,7 +215,12 @@ test('fees pays each execution by its fuel, rounded down, and refunds the rest',
 });
 
 test('a contract with only the three required members takes its pricing from the genesis', () => {
-  const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 2 });
+  const genesis = devGenesis({
+    seats: 4,
+    nonce: new Uint8Array(32),
+    timeMs: 0,
+    version: defaultRules,
+  });
   const three = { name: 'own', escrow: fees.escrow, settle: fees.settle };
   expect(leastFee({ genesis, contracts: three }, 1_024)).toBe(4n);
   expect(leastFee({ genesis, contracts: { ...three, leastFee: () => 9n } }, 1_024)).toBe(9n);

@@ -101,7 +101,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     const { tokens } = await operatorPaths(seatDirectory(join(place.directory, 'net'), 0));
     token = (await createToken(tokens, { name: 'page', scope: 'submit' }))!;
     const tables = await library.openTables({ node: library.createClient({ url }) });
-    await tables.create('stock', { rows: [{ key: 'bolt', value: 40 }] });
+    await tables.create('stock', { tableFormat: 1, rows: [{ key: 'bolt', value: 40 }] });
     await tables.create('shelves', { separator: '/', rows: [{ key: 'top/bolt', value: 7 }] });
   });
   afterAll(async () => {

@@ -189,8 +189,7 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
     await withDeployment(options, async (deployment) => {
       const { area, nodes, directory } = deployment;
       await area.shape(mbitPerSecond);
-      // A table of format 1 would get a long batch in bulk.
-      const table = await createBank(deployment, '--table-format', '2');
+      const table = await createBank(deployment);
       const trust = readFileSync(join(directory, 'trust.json'), 'utf8');
       const tables = await openTables({ node: nodes[0]!.client, keys: nodes[0]!.user, trust });
       await area.limit(0, 0.256);

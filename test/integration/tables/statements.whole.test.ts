@@ -53,7 +53,7 @@ beforeAll(async () => {
   node = createClient({ url: network.url });
   tables = await openTables({ node });
   const rows = [...others, { key: 'ama', value: { cents: 50 } }];
-  await tables.create('bank', { program: await buildExample('bank'), rows });
+  await tables.create('bank', { tableFormat: 1, program: await buildExample('bank'), rows });
   await command('table mirror bank bank.db --once');
   writeFileSync(join(directory, 'pay.jsonl'), '{"key":"ama","message":{"to":"Jonas","cents":8}}\n');
   await command('table apply bank pay.jsonl --receipt order.receipt');
@@ -255,7 +255,7 @@ test('two spellings of a key have other ids, and an attestation of 0.4 still ope
 test('old versions are signed after two validators have started from a snapshot, while the state has their records', async () => {
   const edit = (value: number) =>
     tables.apply('old', { isEdit: true, messages: [{ key: 'ama', message: value }] });
-  await tables.create('old', { rows: [{ key: 'ama', value: 1 }] });
+  await tables.create('old', { tableFormat: 1, rows: [{ key: 'ama', value: 1 }] });
   await command('table mirror old old.db --once');
   await edit(2);
   await edit(3);

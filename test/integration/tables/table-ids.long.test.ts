@@ -40,7 +40,7 @@ test('every id is applied exactly once', { timeout: 900_000 }, async () => {
     value: { cents: 0 },
   }));
   const rows = [...filler, { key: 'rich', value: { cents: richCents } }];
-  await tables.create('bank', { program: programs[0], rows });
+  await tables.create('bank', { tableFormat: 1, program: programs[0], rows });
 
   const payments: { id: string; firstSentMs: number }[] = [];
   const reports: Report[] = [];

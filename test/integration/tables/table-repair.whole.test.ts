@@ -53,7 +53,7 @@ beforeAll(async () => {
     appendFileSync(paths.config, '\n[blobs]\npage_scrub_seconds = 1\n');
   await Promise.all(seats.map(fleet.start));
   tables = await openTables({ node: fleet.client(0) });
-  const { version, pages: length } = await tables.create('t', { rows });
+  const { version, pages: length } = await tables.create('t', { rows, tableFormat: 1 });
   const { page } = tableEndpoints(fleet.client(0));
   pages = await Promise.all(
     Array.from({ length }, async (_, index) =>

@@ -53,7 +53,7 @@ test.each(someOf(setups, 2))('$count validators that hold $holds lose nothing', 
 
   const model = new Map(range(accountCount).map((at) => [`a${at}`, 1_000]));
   const rows = [...model].map(([key, cents]) => ({ key, value: { cents } }));
-  await tables.create('t', { program: await buildExample('bank'), rows });
+  await tables.create('t', { tableFormat: 1, program: await buildExample('bank'), rows });
   let transferCount = 0;
   const transfers = (length: number) =>
     range(length).map(() => {

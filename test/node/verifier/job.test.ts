@@ -114,7 +114,7 @@ test('a receipt or bundle that only names its program asks for that program', as
     version: paidJobVersion,
     rewriter: largeRewriterVersion,
   };
-  const { bytes, trust } = scene({ seats: 4, job, network: (seats) => devWorld(seats, 4) });
+  const { bytes, trust } = scene({ seats: 4, job, network: (seats) => devWorld(seats) });
   const bundle = encodeBundle([{ receipt: bytes, cids: items.map(blobCid) }]);
   for (const [file, details] of [
     [bytes, [expect.stringMatching(/^content id /)]],

@@ -95,7 +95,7 @@ test('refutes a receipt that its log contradicts', () => {
 });
 
 test('a program that depends on the sequence of its rows refutes neither a batch nor an order', () => {
-  const own = new TableWorld(4, 1, { version: 5 });
+  const own = new TableWorld(4, 1);
   // Each row sends itself a message, and becomes its index in the call.
   own.host.program = (input) => {
     const text = new TextDecoder().decode(input);

@@ -12,7 +12,7 @@ import { messagesWeight, turnWeight } from '../../../protocol/machine/weight.ts'
 import { builtIn, idle, logging, MachineWorld } from '../../support/machines/world.ts';
 
 test('pending results leave room for block items', () => {
-  const world = new MachineWorld(4, 1, { version: 4 });
+  const world = new MachineWorld(4, 1);
   const message = { ...plainMessage(builtIn('null'), 'a', jsonValue(0)), budget: 100n };
   const weighing = (weight: number) =>
     new Array(Math.floor(weight / messagesWeight([message]))).fill(message);
@@ -28,7 +28,7 @@ test('pending results leave room for block items', () => {
 });
 
 test('the length of an inbox does not use up the room of its turn', () => {
-  const world = new MachineWorld(4, 1, { version: 4 });
+  const world = new MachineWorld(4, 1);
   const { owner } = world.create(logging);
   world.step(...[0, 1, 2].map(() => world.sending(0, world.message(0, owner, 'add'))));
   const cursor = new StateCursor(world.tip.map);
@@ -49,7 +49,7 @@ const sendsOf = (weight: number) =>
   new Array(Math.floor(weight / messagesWeight([toNull]))).fill(toNull);
 
 test('heavy pending results do not block a heavy transaction', () => {
-  const world = new MachineWorld(4, 1, { version: 4 });
+  const world = new MachineWorld(4, 1);
   const machines = Array.from({ length: 12 }, () => world.create(logging, {}, 10n ** 5n));
   const update = { ...emptyUpdate, sends: sendsOf(24_000) };
   world.captured = () => [{ kind: 'applied', fuel: 1n, update }];
@@ -85,7 +85,7 @@ test.each([
 });
 
 test('with 100 seats, a block starts no more lanes than a few blocks can finish', () => {
-  const world = new MachineWorld(100, 1, { version: 4 });
+  const world = new MachineWorld(100, 1);
   const machines = Array.from({ length: 24 }, () => world.create(logging));
   world.step(world.sending(0, ...machines.map(({ owner }) => world.message(0, owner, 'add'))));
   const { cursor } = world.store;

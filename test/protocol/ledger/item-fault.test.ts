@@ -85,7 +85,7 @@ test('an item whose entry cannot be encoded is identified and rejected', () => {
 });
 
 test('a replica that receives a job that triggers a bug continues without it', () => {
-  const lab = laboratory(4, 1, 2);
+  const lab = laboratory(4, 1);
   const bytes = signedJobCodec.encode(simulatedJob(lab.network, lab.genesis.header));
   const pooledWith = (rules: LedgerRules): number => {
     const replica = lone({ ...lab, network: { ...lab.network, rules } });

@@ -14,12 +14,18 @@ import {
 } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { noProofs } from '../../../support/nodes/client-answers.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 4 });
+const genesis = devGenesis({
+  seats: 4,
+  nonce: new Uint8Array(32),
+  timeMs: 1,
+  version: defaultRules,
+});
 const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 100n }] as const;
 
 type Script = Pick<TransactionRequest, 'priceLimit' | 'keys'> & {

@@ -11,11 +11,17 @@ import type { Client, Status } from '../../../../node/client/http/http.ts';
 import { ClientError } from '../../../../node/program/error.ts';
 import type { SignedTransaction } from '../../../../protocol/account/transaction.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-const genesis = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 4 });
+const genesis = devGenesis({
+  seats: 4,
+  nonce: new Uint8Array(32),
+  timeMs: 1,
+  version: defaultRules,
+});
 const status = { final: { timeMs: 1 }, rules: genesis.version, transactionPrice: '1' } as Status;
 const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 100n }] as const;
 

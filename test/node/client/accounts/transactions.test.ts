@@ -16,11 +16,12 @@ import {
 } from '../../../../protocol/account/transaction.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { laboratory, lone } from '../../../simulation/lone.ts';
 import { signedTransfer } from '../../../support/ledger/transactions.ts';
 import { noProofs } from '../../../support/nodes/client-answers.ts';
 
-const lab = laboratory(4, 1, 2);
+const lab = laboratory(4, 1);
 const { network, genesis } = lab;
 
 function scene() {
@@ -125,7 +126,7 @@ function scripted(answers: readonly string[]): { readonly node: Client; readonly
     if (/^[A-Z]/.test(next)) throw refusal(next, next.startsWith('API') ? 404 : 422);
     return { state: next, height: next === 'ordered' ? 7 : null, reason: null } as TransactionView;
   };
-  const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: 2 });
+  const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: defaultRules });
   const node = {
     ...noProofs,
     status: async () => ({ final: { timeMs: 1 }, rules: 1, transactionPrice: '1' }),

@@ -36,7 +36,7 @@ afterEach(() => {
 async function scene(separator: string | null = '/') {
   const { keys, genesis } = devWorld(4);
   const parameters = { ...genesis.parameters, stepMaxMs: markerKeptMs };
-  const world = new TableWorld(4, 1, { version: 6, parameters }, keys);
+  const world = new TableWorld(4, 1, { parameters }, keys);
   const address = world.create({ separator });
   const tip = () => world.chains.length - 1;
   /** The heights from which the node answers, and what happens before each read of a marker. */

@@ -10,7 +10,7 @@ const lines = <T>(make: (at: number) => T): T[] =>
   Array.from({ length: rowCount }, (_, at) => make(at));
 
 function loaded(format: 1 | 2) {
-  const world = new TableWorld(4, 1, { version: 6 });
+  const world = new TableWorld(4, 1);
   const table = world.create(format === 2 ? { separator: null } : {});
   const rows = lines((at) => [`a${at}`, { cents: 500, seen: 1_000 }]);
   expect(world.apply(table, rows, { isEdit: true })).toBe('done');

@@ -155,7 +155,7 @@ test.each([
   { stepMs: 86_400_000, isRenewed: true },
 ])('a trust file is renewed within its epoch only after a jump: $stepMs ms', async (one) => {
   const { paths } = await initialized();
-  const world = changing(4, 3, 6);
+  const world = changing(4, 3);
   world.block([], { stepMs: one.stepMs });
   await writeFile(paths.trust, formatTrust(checkpointOf(world.genesis, devPolicy)));
   const node = {

@@ -18,6 +18,7 @@ import { readAccountKey } from '../../../../node/validator/operator/keys.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { genesisCodec } from '../../../../protocol/ledger/genesis.ts';
 import { devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { savedForms } from '../../../support/programs/text-encodings.ts';
 
@@ -91,7 +92,9 @@ test('a validator file is read the same in every format and encoding', async () 
 
 test('a genesis tolerates a BOM and trailing newlines, and other damage is diagnosed', async () => {
   const nonce = new Uint8Array(32).fill(0x0a);
-  const bytes = genesisCodec.encode(devGenesis({ seats: 4, nonce, timeMs: 0, version: 2 }));
+  const bytes = genesisCodec.encode(
+    devGenesis({ seats: 4, nonce, timeMs: 0, version: defaultRules }),
+  );
   const latin = Buffer.from(bytes).toString('latin1');
   const read = (text: string) => readGenesis(saved(Buffer.from(text, 'latin1')));
   for (const text of [latin, `${latin}\n`, `\xef\xbb\xbf${latin}\r\n\r\n`])

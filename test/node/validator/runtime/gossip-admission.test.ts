@@ -153,7 +153,7 @@ test.each([
 });
 
 test('a transaction that the pool would not keep is not forwarded', () => {
-  const lab = laboratory(4, 1, 2);
+  const lab = laboratory(4, 1);
   const replica = lone(lab);
   const judgeOne = judgeByChain(
     () => accept,

@@ -14,12 +14,13 @@ import { motionStore } from '../../../../protocol/ledger/epochs/motion-store.ts'
 import { seatSetHash } from '../../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { devGenesis, devSeat } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
 reachEveryLine('network', linesElsewhere('network', [[108, 109]]));
 
-const base = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 4 });
+const base = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: defaultRules });
 const key = (at: number) => devSeat(at).publicKey;
 type Edit = (cursor: StateCursor) => void;
 

@@ -240,7 +240,7 @@ describe('transactions', () => {
 });
 
 describe('a replica', () => {
-  const lab = laboratory(4, 1, 2);
+  const lab = laboratory(4, 1);
   const { network, genesis } = lab;
   const rich = network.keys(1_000);
   const poor = network.keys(2_000);

@@ -62,7 +62,7 @@ test('each seat is paid the full cost of its lanes, and the escrow covers every 
   for (let seed = 0; seed < 24; seed++) {
     const { below, percent } = chance(seed, 'paid');
     const seats = 4 + below(7);
-    const world = hiddenWorld(seats, seed, { version: 4 });
+    const world = hiddenWorld(seats, seed);
     const items = 1 + below(40);
     const fuel = () => 1n + BigInt(below(2 ** (1 + below(30))));
     const { job, record, payments, spent } = runDearest(world, {
@@ -92,7 +92,7 @@ test('each seat is paid the full cost of its lanes, and the escrow covers every 
 test.each([2, 8])(
   'a lane of a job with %i subtasks is not accepted with one unit too much',
   (subtasks) => {
-    const world = hiddenWorld(4, 1, { version: 4 });
+    const world = hiddenWorld(4, 1);
     expect(runDearest(world, { version: 2, subtasks }, 1n).record.state).not.toBe('settled');
   },
 );
@@ -103,7 +103,7 @@ test.each([
 ])(
   'an audit of a version %i job gives each combine of the fold %i units',
   (version, combine, fold) => {
-    const world = hiddenWorld(4, 1, { version: 4 });
+    const world = hiddenWorld(4, 1);
     const signed = world.job(smallProgram, { version });
     world.run([signed]);
     const receipt = receiptCodec.encode(issueReceipt(world.pieces(jobId(signed.job))));
