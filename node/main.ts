@@ -1,14 +1,13 @@
 /** The entry point of the command line. `cli/commands.ts` lists the commands. */
 
-import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { tuneHeap, tuneHeapForStreaming } from './base/heap.ts';
 import { resolveImportsDirectly } from './base/module-paths.ts';
+import { release as version } from './base/release.ts';
 import { commandsFor, usesCache } from './cli/commands.ts';
 import { runProcess } from './cli/frame/frame.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
-const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 
 const words = process.argv.slice(2);
 resolveImportsDirectly();

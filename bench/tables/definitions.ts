@@ -40,7 +40,6 @@ export function buildTransfers(entry: string): Promise<Uint8Array> {
     name: 'transfers',
     version: '1',
     language: 'ts',
-    runtime: 3,
     cut: { kind: 'lines' },
     sources: [join(import.meta.dirname, 'transfers')],
     entry,

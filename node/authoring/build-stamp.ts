@@ -1,16 +1,16 @@
 /** Detects outdated builds, by a stamp with the hashes of the module and its sources. */
 
 import { createHash } from 'node:crypto';
-import { createReadStream, globSync, readFileSync } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { readFile, rename, rm, stat } from 'node:fs/promises';
-import { basename, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { basename } from 'node:path';
 import { z } from 'zod';
 import { tryOrNull } from '../../protocol/errors.ts';
+import { release } from '../base/release.ts';
+import { builtBy, releaseOf } from '../program/build-hint.ts';
 import { AuthoringError } from '../program/error.ts';
-import { exportsTransact } from '../sandbox/executor/program.ts';
-import { definitionSources } from './javascript/definition-module.ts';
 import type { ImportHashes } from './javascript/imports.ts';
+import { runtimeHash } from './javascript/runtime-files.ts';
 import { isJavaScript } from './languages/languages.ts';
 import type { Project } from './project.ts';
 import { projectFile } from './project-folder.ts';
@@ -30,18 +30,6 @@ export type SourceHashes = {
   readonly imports?: ImportHashes | undefined;
 };
 
-/** Tells a runtime from its drafts before its release. */
-function runtimeHash({ recipe: { runtime = 1 } }: Project): string {
-  const cwd = join(runtimesFolder, runtime === 1 ? 'transactions' : `javascript-${runtime}`);
-  const files = globSync('**/*.{js,wasm}', { cwd })
-    .sort()
-    .map((file) => readFileSync(join(cwd, file)));
-  const library = runtime === 1 ? '' : Object.values(definitionSources(runtime)).join('');
-  return sha256(Buffer.concat([...files, Buffer.from(library)]));
-}
-
-const runtimesFolder = fileURLToPath(new URL('../../programs/runtime/', import.meta.url));
-
 /** The stamp file of a project, next to its module. */
 export function stampPath({ target }: Project): string {
   return `${target}.stamp`;
@@ -54,12 +42,10 @@ export function asidePath({ target }: Project): string {
 
 /** The content of a stamp file. */
 export function stampText(project: Project, module: Uint8Array, hashes: SourceHashes): string {
-  const { language, runtime = 1 } = project.recipe;
-  const hasRuntime = runtime > 1 || (isJavaScript(language) && exportsTransact(module));
   const stamp = {
     module: sha256(module),
     ...hashes,
-    ...(hasRuntime && { runtime: runtimeHash(project) }),
+    ...(isJavaScript(project.recipe.language) && { runtime: runtimeHash() }),
   };
   return `${JSON.stringify(stamp, null, 2)}\n`;
 }
@@ -92,13 +78,16 @@ async function sourcesHash(project: Project): Promise<string> {
 
 /** Why a module is outdated; null if it is up to date, as far as that can be determined. */
 async function staleness(project: Project): Promise<string | null> {
+  const module = await readFile(project.target);
+  if (isJavaScript(project.recipe.language) && releaseOf(module) !== release)
+    return `it was built by release ${builtBy(module)}, and this is ${release}`;
   const text = await readFile(stampPath(project), 'utf8').catch(() => '');
   const stamp = stampSchema.safeParse(tryOrNull(() => JSON.parse(text))).data;
-  if (stamp !== undefined && stamp.module === sha256(await readFile(project.target))) {
+  if (stamp !== undefined && stamp.module === sha256(module)) {
     if (stamp.sources !== (await sourcesHash(project)))
       return `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;
-    if (stamp.runtime !== undefined && stamp.runtime !== runtimeHash(project))
-      return 'it was built by a release with another runtime';
+    if (stamp.runtime !== undefined && stamp.runtime !== runtimeHash())
+      return 'it was built with another runtime';
     return importStaleness(project, stamp.imports);
   }
   // Without a valid stamp, compare modification times, as `make` does.

@@ -82,16 +82,27 @@ export async function buildExample(name: string): Promise<Uint8Array> {
 }
 
 /** The example table programs. They ship as source because their modules contain a JavaScript engine. */
-const tableExamples: readonly string[] = ['bank', 'ledger', 'ledger2', 'certificates', 'deals'];
+const tableExamples: readonly string[] = ['bank', 'ledger2', 'certificates', 'deals'];
 const builtExamples = new Map<string, Promise<Program>>();
 
 /** The content ids of table examples in earlier releases. Rows are never removed. */
 const earlierTableExamples: Readonly<Record<string, readonly string[]>> = {
-  bank: ['bafyreif5fc6glflcv55h6utylqgha222djdkfpphhohpkfynwsuh2ifydm'],
-  certificates: ['bafyreiergawkthu7etfla6mbhz762s627tiq36hhyyoosojf3rjfk4eaze'],
-  deals: ['bafyreih4jshqudude5e42kl74e56ngeto7wnmitf6l2klifsfeiyebznza'],
-  ledger: ['bafyreignaayvugvqwboseeanl3o5pejihqmcsejbm4xlr2ghpo5zp5mgti'],
-  ledger2: ['bafyreidk6ih6lvkpmn4k24cwsqumtct3vdbylqhj7f6veg7r7i6m55u3f4'],
+  bank: [
+    'bafyreif5fc6glflcv55h6utylqgha222djdkfpphhohpkfynwsuh2ifydm',
+    'bafyreib2ksjyt7usbhk75lusbp4nlsixwebitcztufvog2nf5txkxquziy',
+  ],
+  certificates: [
+    'bafyreiergawkthu7etfla6mbhz762s627tiq36hhyyoosojf3rjfk4eaze',
+    'bafyreib4getcyy6pru5jfx2bhrivkb6l2dwkxgfm2bcjjrpcipovofw7bq',
+  ],
+  deals: [
+    'bafyreih4jshqudude5e42kl74e56ngeto7wnmitf6l2klifsfeiyebznza',
+    'bafyreiasvo32hwr6o5yfsuabutkjbusqfkwbsro7cf6ninpcfdj5tszimu',
+  ],
+  ledger2: [
+    'bafyreidk6ih6lvkpmn4k24cwsqumtct3vdbylqhj7f6veg7r7i6m55u3f4',
+    'bafyreigk4adbpozmovme5srdvsmi46kp6ndqolbr4r55zqepikuiuzljte',
+  ],
 };
 
 /** In a check, the name of a table example also stands for these builds, which tables may still run. */

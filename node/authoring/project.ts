@@ -32,8 +32,7 @@ import { AuthoringError } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import type { BuildSettings } from './build.ts';
 import { isDefinitionTemplate, packageFiles } from './definition-project.ts';
-import { newestRuntime, runtimeVersions } from './languages/compiler.ts';
-import { isJavaScript, type Language, languageNames, languages } from './languages/languages.ts';
+import { type Language, languageNames, languages } from './languages/languages.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
 
 const namePattern = /^[a-z][a-z0-9-]*$/;
@@ -77,12 +76,8 @@ const projectSchema = z.strictObject({
   name: z.string().max(programNameMax).regex(namePattern),
   version: z.string().max(programVersionMax),
   language: z.enum(languageNames),
-  runtime: z
-    .literal(
-      runtimeVersions,
-      `expected one of ${runtimeVersions.join(', ')}; a later runtime needs a later release`,
-    )
-    .optional(),
+  /** Release 0.8 wrote this field. It has no effect. */
+  runtime: z.literal([1, 2, 3]).optional(),
   cut: z.discriminatedUnion('kind', [
     z.strictObject({ kind: z.literal('lines') }),
     z.strictObject({ kind: z.literal('fixed'), bytes: z.int().min(1).max(itemBytesMax) }),
@@ -128,12 +123,10 @@ export async function openProject(folder: string): Promise<Project> {
     throw wrong(`${projectFile}: rows cannot be cut by size; expected "cut": {"kind":"lines"}`);
   if (project.table && (project.machine || project.input !== undefined))
     throw wrong(`${projectFile}: the program of a table cannot have "machine" or "input"`);
-  if (project.runtime !== undefined && !isJavaScript(project.language))
-    throw wrong(`${projectFile}: only JavaScript and TypeScript have a "runtime"`);
   if (project.language === 'python' && (project.table || project.machine))
     throw pythonUnsupported(project.name);
   const source = join(folder, 'source');
-  const { machine: isMachine = false, table: isTable = false, ...described } = project;
+  const { machine: isMachine = false, table: isTable = false, runtime: _, ...described } = project;
   return {
     folder,
     isMachine,
@@ -172,7 +165,6 @@ const reads = {
   table: { table: true },
   transact: { table: true },
   step: { table: true },
-  ledger: { table: true },
   ledger2: { table: true },
   certificates: { table: true },
   web: { table: true },
@@ -213,7 +205,6 @@ export async function beginProject(
       web: ['templates/table', 'templates/web'],
       transact: ['templates/step', 'templates/transact'],
       step: ['templates/step'],
-      ledger: ['templates/step', 'tables/ledger'],
       ledger2: ['templates/step', 'templates/transact', 'tables/ledger2'],
       certificates: ['templates/step', 'templates/transact', 'tables/certificates'],
     }[kind];
@@ -231,7 +222,6 @@ export async function beginProject(
       name,
       version: '0.1.0',
       language,
-      ...(isJavaScript(language) && { runtime: newestRuntime }),
       cut: { kind: 'lines' },
       ...reads[kind],
     };

@@ -10,9 +10,8 @@
  *   what stored rows need, and `repair.ts` does it.
  * - `keys.ts` has all keys, `row-ids.ts` the ids with parts, and `list.ts` reads a page of an index. Clients use both on proved rows.
  *
- * The build bundles this folder into programs from its source, so it imports nothing else. Its code is part of
- * runtime 3. Programs of runtime 2 get a frozen copy, `programs/runtime/javascript-2/definition.json`.
- * docs/reference/definition-format.md describes the keys and messages.
+ * The build bundles this folder into programs from its source, so it imports nothing else.
+ * docs/reference/definition-format.md describes the keys and messages, which are a stored format.
  */
 import { checkFields, checkSchema, checkSurplus, demand, isRecord, taking } from './checks.ts';
 import { checkCounter } from './counters.ts';

@@ -1,6 +1,6 @@
 /**
  * Translates simple schemas of Valibot and Zod into *patterns*, which compiled code matches for a small part of
- * the schema's fuel (`programs/runtime/javascript-3/native/patterns.h`).
+ * the schema's fuel (`programs/runtime/javascript/native/patterns.h`).
  *
  * A pattern may reject what its schema accepts, because the schema then runs. A value that matches has the
  * schema's type, lacks no default and has no unknown field. If the pattern is *exact*, the schema would also

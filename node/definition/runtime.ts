@@ -1,4 +1,4 @@
-/** What a definition gets from the runtime, in `programs/runtime/javascript-3/`. */
+/** What a definition gets from the runtime, in `programs/runtime/javascript/`. */
 import type { KeyedValue, KeyOrder, RangeRead } from './list.ts';
 import type { ValuePattern } from './patterns.ts';
 import type { Refuser } from './refusals.ts';

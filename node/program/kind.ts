@@ -17,12 +17,13 @@ export function isTableProgram(program: Uint8Array): boolean {
   return sectionText(program, kindSection) === 'table' || exportsTransact(program);
 }
 
-/** Holds the runtime of a definition, from runtime 3 on. */
+/** Tells clients which built-in messages and cursors a definition has. Those of release 0.7 lack it, and count as 2. */
 const runtimeSection = 'anwansi.runtime';
+export const currentDefinitionRuntime = 3;
 
-export function packDefinitionMark(program: Uint8Array, runtime: number): Uint8Array {
+export function packDefinitionMark(program: Uint8Array): Uint8Array {
   const marked = withSection(program, definitionSection, '1');
-  return runtime < 3 ? marked : withSection(marked, runtimeSection, `${runtime}`);
+  return withSection(marked, runtimeSection, `${currentDefinitionRuntime}`);
 }
 
 export function definitionRuntime(program: Uint8Array): number {

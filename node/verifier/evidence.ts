@@ -77,7 +77,7 @@ type Objection = { readonly code: string; readonly reason: string };
 export type CopyComparison =
   /** `isRaw`: an input was compared without being parsed. */
   | { readonly status: 'same'; readonly copy: string; readonly isRaw?: true }
-  /** `where` says which file of a folder differs, or why that is unknown. */
+  /** `where` says which file of a folder differs, why that is unknown, or which release to try. */
   | ({ readonly status: 'different'; readonly copy: string; readonly where?: string } & Objection)
   /** The copies do not add up to it, but each of them may be right. */
   | ({ readonly status: 'unmatched'; readonly copy: string } & Objection)

@@ -28,6 +28,8 @@ export type FileContent = { readonly name: string; readonly bytes: Uint8Array };
 export type BuiltProgram = FileContent & {
   /** For a table example: the content ids of its builds in earlier releases, which match too. */
   readonly earlierIds?: readonly string[];
+  /** Set if it is a new build of a source folder. `kept` is the module that the folder already had. */
+  readonly rebuilt?: { readonly kept: Uint8Array | null };
 };
 
 /** The reader's copy of a program: a module, or something from which the front end builds one. */

@@ -9,7 +9,7 @@ export type PatchStep =
   | { readonly op: 'test' | 'add' | 'replace'; readonly path: string; readonly value: unknown }
   | { readonly op: 'remove'; readonly path: string };
 
-type JsonFields = Record<string, unknown>;
+type JsonContainer = Record<string, unknown>;
 const isEqual = (a: unknown, b: unknown): boolean => canonicalJson(a) === canonicalJson(b);
 const copyOf = (value: unknown): unknown => parseJson(exactJson(value, valueDepthMax));
 
@@ -57,7 +57,7 @@ function* stepsOf(from: unknown, to: unknown, path: string): Generator<PatchStep
 export function applyPatch(value: unknown, patch: unknown): unknown {
   if (!Array.isArray(patch))
     throw new CollectionError('COLLECTION_PATCH', 'a patch must be a list of steps');
-  const top: JsonFields = { '': copyOf(value) };
+  const top: JsonContainer = { '': copyOf(value) };
   for (const [at, step] of patch.entries()) {
     const fault = applyStep(top, Object(step));
     if (fault !== null) throw new CollectionError('COLLECTION_PATCH', `step ${at + 1}: ${fault}`);
@@ -65,13 +65,13 @@ export function applyPatch(value: unknown, patch: unknown): unknown {
   return top[''];
 }
 
-function applyStep(top: JsonFields, { op, path, value }: JsonFields): string | null {
+function applyStep(top: JsonContainer, { op, path, value }: JsonContainer): string | null {
   if (typeof op !== 'string' || !['test', 'add', 'remove', 'replace'].includes(op))
     return '"op" must be test, add, remove or replace';
   if (typeof path !== 'string' || !/^(\/|$)/.test(path) || (op === 'remove' && path === ''))
     return 'expected a "path" like /items/0';
   if (op !== 'remove' && value === undefined) return 'expected a "value"';
-  const has = (parent: unknown, name: string): parent is JsonFields =>
+  const has = (parent: unknown, name: string): parent is JsonContainer =>
     (isRecord(parent) || (Array.isArray(parent) && name !== 'length')) &&
     Object.hasOwn(parent, name);
   const names = path.split('/').map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
@@ -80,7 +80,7 @@ function applyStep(top: JsonFields, { op, path, value }: JsonFields): string | n
   const isEnd = Array.isArray(parent) && (last === '-' || last === `${parent.length}`);
   if (!has(parent, last) && !(op === 'add' && (isEnd || isRecord(parent))))
     return `there is nothing at ${path}`;
-  const parts = parent as JsonFields;
+  const parts = parent as JsonContainer;
   if (op === 'test')
     return isEqual(copyOf(parts[last]), copyOf(value))
       ? null

@@ -2,6 +2,7 @@
 // clients in other languages depend on them, so a new format needs a new version beside this one.
 // Method: send literal messages to a built program of each runtime, and compare its replies and rows with literals. The
 // hashes, shards and the signature were computed without this project's code.
+
 import { collection, defineData, defineTable, type TableDefinition } from 'anwansi/table';
 import { describe, expect, test } from 'vitest';
 import {
@@ -15,13 +16,18 @@ import { oneBatch } from '../../node/verifier/tables/batch.ts';
 import { grains, spanQuery } from '../../protocol/table/trie/view.ts';
 import definition, { Item } from '../support/definition/format.ts';
 import { buildDefinition } from '../support/definition/model.ts';
+import { withOldRuntime } from '../support/definition/old-runtimes.ts';
 
 const timeMs = 1_800_000_000_000;
 const built = new Map<number, Promise<Uint8Array>>();
 
 async function openTableOf(runtime: 2 | 3) {
   const owner = new Uint8Array(32);
-  if (!built.has(runtime)) built.set(runtime, buildDefinition('format.ts', runtime));
+  if (!built.has(runtime))
+    built.set(
+      runtime,
+      buildDefinition('format.ts', runtime === 2 ? { build: withOldRuntime(2) } : {}),
+    );
   const program = await builtProgram(await built.get(runtime)!);
   const state = emptyState(owner, program, timeMs);
   const access = memoryAccess(state, owner);

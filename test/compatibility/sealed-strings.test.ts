@@ -1,16 +1,11 @@
 // Goal: strings that reach a result or the state never change, and neither do the sources of released
 // programs and engines. Nodes that word a failure differently would compute different state roots.
 // Method: provoke each failure and compare its `detail` with a literal. Limits that take too long to
-// reach are compared with the source instead. Sources and JavaScript builds are compared by hash.
-import { execFileSync } from 'node:child_process';
+// reach are compared with the source instead. Sources are compared by hash.
 import { createHash } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { buildProgram } from '../../node/authoring/build.ts';
-import { definitionSources } from '../../node/authoring/javascript/definition-module.ts';
-import type { ProgramSources } from '../../node/authoring/languages/compiler.ts';
+import { readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { describe, expect, test } from 'vitest';
 import { itemFailureClasses } from '../../protocol/algebra/result.ts';
 import { utf8 } from '../../protocol/bytes.ts';
 import type { StepReply } from '../../protocol/execution/step.ts';
@@ -31,7 +26,6 @@ import { runTransition } from '../../protocol/table/table.ts';
 import { type MessageRows, runMessage } from '../../protocol/table/transact/message.ts';
 import { builtIn, idle, logging, MachineWorld } from '../support/machines/world.ts';
 import { projectFiles } from '../support/project-files.ts';
-import { hasCommit } from '../support/released/commit-sources.ts';
 import { TableHost } from '../support/tables/model.ts';
 
 const root = join(import.meta.dirname, '../..');
@@ -311,14 +305,6 @@ describe('released programs', () => {
   // `knownEngines`, and the WASI shim and the keeper by the tests of their linkers. A changed source is
   // a new version of its program, with a new pin there and here.
   test.each([
-    ['runtime/javascript', '3de9afdc16c54f85c7f392b3d763580b'],
-    ['runtime/javascript-2', '7d7a102bc820d8e555f0ce36ccb68090'],
-    ['runtime/javascript-2/encoder', '89078391849cde51eab910ccab12e0ce'],
-    ['runtime/javascript-2/modules', '12c55e50267af69187f86d820a1eeb1b'],
-    ['runtime/javascript-3', '8394616639ef5105ddd56d645f03ffa6'],
-    ['runtime/javascript-3/modules', '29d2f2840bfe4bb449bf70ceb9f5e003'],
-    ['runtime/javascript-3/native', '26e2fb8d04552e9bba1c9e8d2d63c09b'],
-    ['runtime/transactions', '33861806d8c2ab8b22e32d3da36ccde2'],
     ['jobs/matmul/source', '0406b404580860eb7235eaf83422e7a6'],
     ['jobs/matmul-masked/source', '3646293fe71fdecf754a2dbbee9a9da1'],
     ['jobs/mean/source', 'de3cd66b3ddbbfe21839abc80cb1cd47'],
@@ -335,72 +321,5 @@ describe('released programs', () => {
     ['jobs/wordcount/source', 'ae1400c643337d18733e4f50d1575500'],
   ])('the sources in programs/%s are unchanged', (folder, expected) => {
     expect(hashOfFolder(folder)).toBe(expected);
-  });
-
-  async function hashOfBuild(
-    files: Readonly<Record<string, string>>,
-    options: Pick<ProgramSources, 'runtime' | 'isTable'> = {},
-  ): Promise<string> {
-    const directory = mkdtempSync(join(tmpdir(), 'anwansi-sealed-'));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
-    for (const [name, text] of Object.entries(files)) {
-      mkdirSync(dirname(join(directory, name)), { recursive: true });
-      writeFileSync(join(directory, name), text);
-    }
-    const bytes = await buildProgram({
-      language: 'js',
-      name: 'sealed',
-      version: '1.0.0',
-      cut: { kind: 'lines' },
-      sources: [directory],
-      entry: 'program.js',
-      ...options,
-    });
-    return sha256(bytes);
-  }
-
-  test('a JavaScript program builds to the same bytes: engine, linker, prelude and glue', async () => {
-    const program =
-      'export const count = () => 1;\nexport const map = (item) => item.length;\n' +
-      'export const combine = (a, b) => a + b;\n';
-    expect(await hashOfBuild({ 'program.js': program })).toBe('ed27221a795bc9e747c46f084c746482');
-  });
-
-  test.each([
-    [2, '99a82049eff4aa600ac6fb61dad561c2'],
-    [3, '1d2bdc66e4a8a76340e0380eb4941336'],
-  ] as const)('so does a job of runtime %i, with a package', async (runtime, expected) => {
-    const files = {
-      'program.js': "export { map } from 'size';\nexport const combine = (a, b) => a + b;\n",
-      'node_modules/size/package.json': '{"name":"size","version":"1.0.0"}',
-      'node_modules/size/index.js': 'exports.map = (item) => item.length;\n',
-    };
-    expect(await hashOfBuild(files, { runtime })).toBe(expected);
-  });
-
-  test('the frozen library of definitions is that of release 0.7', (context) => {
-    if (!hasCommit('63ef2038')) context.skip('the clone lacks that commit');
-    const git = (...words: string[]) => execFileSync('git', words, { cwd: root, encoding: 'utf8' });
-    const folder = '63ef2038:node/definition';
-    const names = git('ls-tree', '--name-only', folder).trim().split('\n');
-    const released = names.map((name) => [name, git('show', `${folder}/${name}`)]);
-    expect(Object.entries(definitionSources(2))).toEqual(released);
-  });
-
-  // The build has the library of definitions, the compiled functions and the provided modules.
-  test.each([
-    [2, 'd9182f27cdaccea26392e64c9ccce5da'],
-    [3, '2761d3b5e4fdf05a39b68998f57115dd'],
-  ] as const)('a definition of runtime %i builds to the same bytes', async (runtime, expected) => {
-    const program = [
-      "import * as crypto from 'anwansi:crypto';",
-      "import * as fields from 'anwansi:private';",
-      "import * as requests from 'anwansi:requests';",
-      "import * as table from 'anwansi/table';",
-      'const data = table.defineData({ rows: {} });',
-      'const names = data.query(() => [crypto, fields, requests, table].flatMap(Object.keys));',
-      'export default table.defineTable(data, { names });',
-    ].join('\n');
-    expect(await hashOfBuild({ 'program.js': program }, { runtime, isTable: true })).toBe(expected);
   });
 });

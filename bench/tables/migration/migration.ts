@@ -26,7 +26,7 @@ const sampledCount = 30;
 function build(entry: string): Promise<Uint8Array> {
   const sources = [import.meta.dirname] as const;
   const cut = { kind: 'lines' } as const;
-  const kind = { language: 'ts', runtime: 3, isOwn: true, isTable: true } as const;
+  const kind = { language: 'ts', isOwn: true, isTable: true } as const;
   return buildProgram({ name: 'migration', version: '1', cut, sources, entry, ...kind });
 }
 

@@ -4,17 +4,13 @@ import { existsSync, realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { join, relative, resolve } from 'node:path';
-import { type BuildOptions, build, type Message, type Plugin } from 'esbuild';
-import {
-  buildFailed,
-  newestRuntime,
-  type ProgramSources,
-  type RuntimeVersion,
-  sourceless,
-} from '../languages/compiler.ts';
+import { decode } from '@jridgewell/sourcemap-codec';
+import { type BuildOptions, build, type Message } from 'esbuild';
+import { buildFailed, type ProgramSources, sourceless } from '../languages/compiler.ts';
 import { definitionScript } from './definition-module.ts';
 import { portablePaths, shownPath } from './portable-paths.ts';
 import { providedModules } from './provided-modules.ts';
+import { runtimeFolder } from './runtime-files.ts';
 
 type BundleStart = Pick<BuildOptions, 'entryPoints' | 'stdin'>;
 
@@ -22,7 +18,6 @@ type BundleStart = Pick<BuildOptions, 'entryPoints' | 'stdin'>;
 type BundlePlan = {
   readonly folder: string;
   readonly start: BundleStart;
-  readonly runtime: RuntimeVersion;
   /** The files that the `browser` field of a package replaces with nothing; null to bundle by real paths. */
   readonly disabled: ReadonlySet<string> | null;
 };
@@ -45,18 +40,14 @@ export type Bundle = BundlePlan & {
 };
 
 /** Bundles a program with the real paths of its files. */
-export async function plainBundle({
-  sources: [source],
-  entry,
-  runtime = 1,
-}: ProgramSources): Promise<Bundle> {
+export async function plainBundle({ sources: [source], entry }: ProgramSources): Promise<Bundle> {
   if (!existsSync(join(source, entry))) throw sourceless(source, entry);
   const start = { entryPoints: [`./${entry}`] };
-  return rebundle({ folder: resolve(source), start, runtime, disabled: null });
+  return rebundle({ folder: resolve(source), start, disabled: null });
 }
 
-/** The same files for later runtimes. A plugin cannot ask whether a file is disabled, but a plain bundle shows it. */
-function portableBundle({ folder, start, runtime, bytesByFile }: Bundle): Promise<Bundle> {
+/** The same files under portable names. A plugin cannot ask whether a file is disabled, but a plain bundle shows it. */
+function portableBundle({ folder, start, bytesByFile }: Bundle): Promise<Bundle> {
   const real = realpathSync(folder);
   const marked = [...bytesByFile.keys()].flatMap(
     (path) => /^\(disabled\):(.*)/.exec(path)?.[1] ?? [],
@@ -64,7 +55,6 @@ function portableBundle({ folder, start, runtime, bytesByFile }: Bundle): Promis
   return rebundle({
     folder: real,
     start,
-    runtime,
     disabled: new Set(marked.map((path) => resolve(real, path))),
   });
 }
@@ -74,10 +64,9 @@ export function isDefinition({ files }: Bundle): boolean {
 }
 
 function definitionBundle(plain: Bundle, { entry, isTable }: ProgramSources): Promise<Bundle> {
-  const { exports, runtime, folder } = plain;
+  const { exports, folder } = plain;
   const flaw = [
-    (!isTable || runtime === 1) &&
-      `a definition needs "table": true and "runtime": ${newestRuntime} in program.json`,
+    !isTable && 'a definition needs "table": true in program.json',
     !exports.includes('default') && 'write "export default defineTable(data, {…})"',
     (exports.includes('transact') || exports.includes('step')) &&
       'a definition cannot also export transact or step, because they would bypass its rules',
@@ -88,9 +77,8 @@ function definitionBundle(plain: Bundle, { entry, isTable }: ProgramSources): Pr
 
 /** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
 export async function bundle(recipe: ProgramSources): Promise<Bundle> {
-  const { entry, isTable = false, runtime = 1 } = recipe;
-  const first = await plainBundle(recipe);
-  const plain = runtime === 1 ? first : await portableBundle(first);
+  const { entry, isTable = false } = recipe;
+  const plain = await portableBundle(await plainBundle(recipe));
   if (isDefinition(plain)) return definitionBundle(plain, recipe);
   if (isTable && !plain.exports.includes('step') && !plain.exports.includes('transact'))
     throw buildFailed(
@@ -116,8 +104,8 @@ export async function bundle(recipe: ProgramSources): Promise<Bundle> {
   return rebundle({ ...plain, start: startOf(contents, plain.folder) });
 }
 
-const machineLibrary = new URL('../../../programs/runtime/javascript/machine.js', import.meta.url);
-const kindsLibrary = new URL('../../../programs/runtime/javascript/kinds.js', import.meta.url);
+const machineLibrary = new URL('machine.js', runtimeFolder);
+const kindsLibrary = new URL('kinds.js', runtimeFolder);
 
 function startOf(contents: string, folder: string): BundleStart {
   return { stdin: { contents, resolveDir: folder, sourcefile: 'anwansi' } };
@@ -146,46 +134,14 @@ export function isOfPackage(path: string): boolean {
 }
 
 /**
- * Prevents `sideEffects` and `type` in a package.json above the author's files from changing the
- * program. This works because esbuild applies them only to files that it resolves itself. Packages
- * keep their own settings.
- * @param ofPackages - What to assume about the packages that the author's files import.
- */
-function ownFiles(ofPackages?: { readonly sideEffects: boolean }): Plugin {
-  return {
-    name: 'own files',
-    setup: (bundler) =>
-      bundler.onResolve(
-        { filter: /./ },
-        async ({ path, importer, kind, resolveDir, pluginData }) => {
-          if (
-            pluginData === 'asked' ||
-            isOfPackage(relative(bundler.initialOptions.absWorkingDir!, importer))
-          )
-            return null;
-          const found = await bundler.resolve(path, {
-            importer,
-            kind,
-            resolveDir,
-            pluginData: 'asked',
-          });
-          if (found.errors.length > 0 || found.external || found.namespace !== 'file') return null;
-          if (!isOfPackage(relative(resolveDir, found.path))) return { path: found.path };
-          return ofPackages === undefined ? null : { path: found.path, ...ofPackages };
-        },
-      ),
-  };
-}
-
-/**
  * Bundles the same files with additional options.
  * @throws AuthoringError PROGRAM_BUILD_FAILED
  */
 export async function rebundle(
-  { folder, start, runtime, disabled }: BundlePlan,
+  { folder, start, disabled }: BundlePlan,
   more: Pick<
     BuildOptions,
-    'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted'
+    'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted' | 'plugins'
   > = {},
   ofPackages?: { readonly sideEffects: boolean },
 ): Promise<Bundle & { readonly hasBareImport: boolean }> {
@@ -219,8 +175,7 @@ export async function rebundle(
       logLevel: 'silent',
       ...more,
       plugins: [
-        providedModules(runtime),
-        ...(runtime === 1 ? [ownFiles(ofPackages)] : []),
+        ...(more.plugins ?? [providedModules]),
         ...(disabled === null ? [] : [portablePaths(disabled, ofPackages)]),
       ],
       define: { 'process.env.NODE_ENV': '"production"', ...more.define },
@@ -239,7 +194,6 @@ export async function rebundle(
     return {
       folder,
       start,
-      runtime,
       disabled,
       bytesByFile: new Map(sizes),
       files,
@@ -292,50 +246,23 @@ function packageOf(name: string): string {
   return name.split('/', name.startsWith('@') ? 2 : 1).join('/');
 }
 
-const digits = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/';
-
-/**
- * Decodes one source map segment: Base64 VLQ, with five bits per digit and the sign in the lowest bit.
- */
-function segmentNumbers(segment: string): number[] {
-  const numbers: number[] = [];
-  let value = 0;
-  let shift = 0;
-  for (const letter of segment) {
-    const digit = digits.indexOf(letter);
-    value += (digit & 31) << shift;
-    shift += 5;
-    if (digit >= 32) continue;
-    numbers.push(value & 1 ? -(value >> 1) : value >> 1);
-    [value, shift] = [0, 0];
-  }
-  return numbers;
-}
-
 /**
  * Converts a source map to pieces, dropping segments that continue the same source line. Lines of
  * packages are omitted, because there may be hundreds of thousands and the program embeds the pieces.
  */
 function piecesOf(mappings: string, isPackage: readonly boolean[]): number[] {
   const pieces: number[] = [];
-  // Lines of a source map count from 0.
-  let file = 0;
-  let line = 1;
   let previous = { row: 0, column: 0, file: -1, line: 0 };
-  for (const [row, segments] of mappings.split(';').entries()) {
-    let column = 0;
-    for (const segment of segments.split(',').filter((text) => text !== '')) {
-      const [columns = 0, files = 0, lines = 0] = segmentNumbers(segment);
-      column += columns;
-      file += files;
-      line += lines;
+  for (const [row, segments] of decode(mappings).entries())
+    for (const [column, file, sourceLine] of segments) {
+      if (file === undefined) continue;
       const isNewRow = row !== previous.row;
-      const shown = isPackage[file] ? 0 : line;
-      if (file === previous.file && shown === previous.line && (!isNewRow || shown === 0)) continue;
+      // Lines of a source map count from 0.
+      const line = isPackage[file] ? 0 : sourceLine! + 1;
+      if (file === previous.file && line === previous.line && (!isNewRow || line === 0)) continue;
       const before = isNewRow ? 0 : previous.column;
-      pieces.push(row - previous.row, column - before, file - previous.file, shown - previous.line);
-      previous = { row, column, file, line: shown };
+      pieces.push(row - previous.row, column - before, file - previous.file, line - previous.line);
+      previous = { row, column, file, line };
     }
-  }
   return pieces;
 }

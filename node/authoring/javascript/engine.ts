@@ -44,7 +44,6 @@ export type EngineFeatures = {
   /** Makes the engine's host function call the import of transactions. */
   readonly readsRows: boolean;
   readonly libraries: readonly EngineLibraryName[];
-  readonly watchesPromises: boolean;
 };
 
 /** Stubs that replace imports. */
@@ -70,16 +69,12 @@ const opened = new Map<string, Promise<OpenedEngine>>();
 
 /** @throws Error if the package is missing or is not the expected version. */
 export function openEngine(features: EngineFeatures): Promise<OpenedEngine> {
-  const key = `${features.readsRows} ${features.libraries} ${features.watchesPromises}`;
+  const key = `${features.readsRows} ${features.libraries}`;
   if (!opened.has(key)) opened.set(key, readEngine(features));
   return opened.get(key)!;
 }
 
-async function readEngine({
-  readsRows,
-  libraries,
-  watchesPromises,
-}: EngineFeatures): Promise<OpenedEngine> {
+async function readEngine({ readsRows, libraries }: EngineFeatures): Promise<OpenedEngine> {
   const require = createRequire(import.meta.url);
   const bytes = new Uint8Array(await readFile(require.resolve(`${enginePackage}/wasm`)));
   const module = new host.Module(bytes);
@@ -134,7 +129,7 @@ async function readEngine({
   const { smaller, heapAt } = shrinkStack(bytes, dataBytes + stackBytes);
   const code = names.map((name) => stubs.get(name) ?? trap);
   const prepared = prepareEngine(smaller, code);
-  const plain = watchesPromises ? withPromiseWatch(prepared, functions) : prepared;
+  const plain = withPromiseWatch(prepared, functions);
   let linkable = readsRows ? withReadImport(plain, functions) : plain;
   let dataAt = heapAt - stackBytes - dataBytes;
   const libraryData = new Map<EngineLibraryName, DataPiece>();

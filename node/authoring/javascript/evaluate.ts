@@ -8,7 +8,7 @@ import { depthLimit } from '../../../protocol/wasm/outcome.ts';
 import { link, pageBytes } from '../../program/linker/link.ts';
 import { type Global, engine as host, type Memory } from '../../sandbox/executor/engine.ts';
 import { programImports } from '../../sandbox/executor/read-import.ts';
-import { buildFailed, type RuntimeVersion } from '../languages/compiler.ts';
+import { buildFailed } from '../languages/compiler.ts';
 import type { Bundle } from './bundle.ts';
 import type { OpenedEngine } from './engine.ts';
 import { clearFreeMemory } from './free-memory.ts';
@@ -16,6 +16,7 @@ import { type GlueAddresses, stackReserveBytes } from './glue.ts';
 import { type EngineLibraryName, libraries } from './libraries.ts';
 import { promiseWatch } from './promises.ts';
 import { cryptoModule } from './provided-modules.ts';
+import { runtimeFolder } from './runtime-files.ts';
 import { runtimeScript } from './runtime-script.ts';
 import { collectCycles, dropSources, isProvidedBy } from './trim-heap.ts';
 
@@ -27,7 +28,6 @@ export type Scripts = { readonly now: Bundle | null; readonly later: Bundle | nu
 
 export type ScriptSetting = {
   readonly entry: string;
-  readonly runtime: RuntimeVersion;
   /** Whether `map` gets rows with named cells. */
   readonly takesRows: boolean;
   /** Whether an item is a file with its path. */
@@ -88,7 +88,7 @@ const intrinsics = [
 const nowTitle = 'program.js';
 const laterTitle = 'later.js';
 
-const prelude = new URL('../../../programs/runtime/javascript/prelude.js', import.meta.url);
+const prelude = new URL('prelude.js', runtimeFolder);
 
 type EngineFunction = (...values: number[]) => number;
 
@@ -169,7 +169,7 @@ type ScriptContext = ReturnType<typeof openContext>;
 async function loadRuntime(
   { c, memory, context, withText, property, call, run }: ScriptContext,
   { libraryData }: OpenedEngine,
-  { runtime, polyfills, steps, transacts, takesFiles, encodes }: ScriptSetting,
+  { polyfills, steps, transacts, takesFiles, encodes }: ScriptSetting,
 ): Promise<number> {
   for (const { at, bytes } of libraryData.values()) new Uint8Array(memory.buffer).set(bytes, at);
   // Run these before the prelude removes `Math.random`, which polyfills use to name their own keys.
@@ -178,28 +178,23 @@ async function loadRuntime(
   assert(broken === 0, 'the prelude is right');
   const extended = async (name: string, ...given: readonly number[]) =>
     call(run(name, await readFile(new URL(name, prelude), 'utf8'), false)[0], ...given)[0];
-  const extension =
-    steps && runtime === 1 ? 'table.js' : takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
+  const extension = takesFiles ? 'files.js' : encodes ? 'noise.js' : null;
   const inner = extension === null ? plainKit : await extended(extension, plainKit);
   const hostFunction = (name: string, reference: number): number =>
     withText(name, (at) => c.QTS_NewFunction!(context, at, 1, 0, reference));
   const read = transacts ? [hostFunction('read', 1)] : [];
-  let kit = inner;
-  if (runtime !== 1) {
-    const [script] = run('runtime.js', await runtimeScript({ runtime, steps, transacts }), false);
-    const compiled = (name: string, library: EngineLibraryName): number[] =>
-      libraryData.has(library) ? [hostFunction(name, libraries[library].reference)] : [];
-    const given = [...compiled('encode', 'encoder'), ...read, ...compiled('native', 'native')];
-    const [extend] = call(script, ...given);
-    const flag = c.QTS_NewArrayBuffer!(context, promiseWatch.flagAt, 1);
-    const [made, thrown] = call(extend, inner, flag);
-    assert(thrown === 0, 'the runtime is right');
-    // Each of the two functions holds a copy of the runtime's source.
-    for (const value of [script, extend]) c.QTS_FreeValuePointer!(context, value);
-    kit = made;
-    const listener = property(kit, 'promiseError');
-    new DataView(memory.buffer).setUint32(promiseWatch.listenerAt, listener, true);
-  } else if (transacts) kit = await extended('../transactions/transact.js', inner, ...read);
+  const [script] = run('runtime.js', await runtimeScript({ steps, transacts }), false);
+  const compiled = (name: string, library: EngineLibraryName): number[] =>
+    libraryData.has(library) ? [hostFunction(name, libraries[library].reference)] : [];
+  const given = [...compiled('encode', 'encoder'), ...read, ...compiled('native', 'native')];
+  const [extend] = call(script, ...given);
+  const flag = c.QTS_NewArrayBuffer!(context, promiseWatch.flagAt, 1);
+  const [kit, thrown] = call(extend, inner, flag);
+  assert(thrown === 0, 'the runtime is right');
+  // Each of the two functions holds a copy of the runtime's source.
+  for (const value of [script, extend]) c.QTS_FreeValuePointer!(context, value);
+  const listener = property(kit, 'promiseError');
+  new DataView(memory.buffer).setUint32(promiseWatch.listenerAt, listener, true);
   if (libraryData.has('crypto')) {
     const provide = `(compiled) => { globalThis[Symbol.for('${cryptoModule}')] = compiled; }`;
     call(run('crypto.js', provide, false)[0], hostFunction('compiled', libraries.crypto.reference));
@@ -207,14 +202,12 @@ async function loadRuntime(
   return kit;
 }
 
-const isTrimmed = ({ transacts, runtime }: ScriptSetting): boolean => transacts && runtime > 2;
-
 /** An engine that is ready to evaluate these scripts. */
 async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: ScriptSetting) {
   const opened = openContext(engine);
   const { c, context, readText, newText, property, call } = opened;
   const kit = await loadRuntime(opened, engine, setting);
-  if (isTrimmed(setting)) dropSources(opened, () => true);
+  if (setting.transacts) dropSources(opened, () => true);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
   const places = Object.entries({ [nowTitle]: now, [laterTitle]: later }).flatMap(([title, one]) =>
@@ -225,7 +218,7 @@ async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: 
   const prepare = property(kit, 'prepare');
   const toldText = newText(JSON.stringify(told));
   call(prepare, toldText);
-  if (setting.runtime > 1) c.QTS_FreeValuePointer!(context, toldText);
+  c.QTS_FreeValuePointer!(context, toldText);
   return { ...opened, kit, textOf };
 }
 
@@ -325,7 +318,7 @@ export async function evaluate(
             ...(now === null ? ['combine', 'render', 'transact'] : []),
           ],
         };
-  if (isTrimmed(setting) && now !== null) {
+  if (transacts && now !== null) {
     refuel();
     collectCycles(ready);
     dropSources(ready, isProvidedBy(now));
@@ -334,7 +327,7 @@ export async function evaluate(
   // Clear the leftovers of earlier calls from the stack.
   image.fill(0, heapAt - stackBytes, heapAt);
   return {
-    memory: transacts && setting.runtime > 1 ? fittedSnapshot(image, heapAt) : image,
+    memory: transacts ? fittedSnapshot(image, heapAt) : image,
     addresses: { runtime, context, nothing, operands, functions: new Map(entries), script },
     missing,
     warnings,

@@ -16,32 +16,27 @@
  * `module.ts` performs steps 2 to 4. Before the script, it adds the web APIs (`polyfills.ts`) that the
  * script mentions (`names.ts`).
  *
- * A script that has only a `map` turns files into files, and `programs/runtime/javascript/files.js` supplies
- * the rest. Similarly, `noise.js` supports a script that encodes its items, and `table.js` supports
- * the step of a table. `programs/runtime/transactions/transact.js` supports a table's transactions, whose
- * reads reach the host through `read-rows.ts`. A script that imports one of the `anwansi:` modules
- * gets compiled code from `programs/runtime/signatures/`, through `libraries.ts`.
+ * The *runtime* is the code in `programs/runtime/javascript/` and `node/definition/` that surrounds the author's.
+ * A program gets only what it needs of it (`runtime-script.ts`, `provided-modules.ts`): support for files, noise,
+ * a table's step or its transactions, whose reads reach the host through `read-rows.ts`, and compiled libraries
+ * (`libraries.ts`). A call that uses a promise fails (`promises.ts`), the locations of files stay out of the
+ * program (`portable-paths.ts`), and the snapshot for transactions is kept small (`trim-heap.ts`).
  *
- * Those files are *runtime 1*, and never change. *Runtime 2* (`runtime-script.ts`) replaces `table.js` and
- * `transact.js` with `programs/runtime/javascript-2/`. It also fails a call that uses a promise
- * (`promises.ts`), and keeps the locations of files out of the program (`portable-paths.ts`). A table's
- * program gets a second library, which checks and encodes its values. Runtime 2 never changes either.
- * *Runtime 3* replaces its transactions with `programs/runtime/javascript-3/`, which has a third library, and
- * gets the current `node/definition/` in place of a frozen copy (`definition-module.ts`). Its snapshot is
- * smaller (`trim-heap.ts`). It is released too, so freeze a copy of that folder before you change its code.
- *
- * The module also carries the script as text, for readers of its receipts. The same sources and
- * versions give the same bytes.
+ * The module also carries the script as text, for readers of its receipts, and names the release that built it
+ * (`node/program/build-hint.ts`). The same sources and release give the same bytes.
  */
 
 import { writeFile } from 'node:fs/promises';
 import { isTableForm } from '../../../protocol/input/form.ts';
 import { packSource } from '../../../protocol/wasm/source.ts';
+import { release } from '../../base/release.ts';
+import { packBuildHint } from '../../program/build-hint.ts';
 import { packDefinitionMark } from '../../program/kind.ts';
 import { packOutput } from '../../program/output.ts';
 import type { Compiler } from '../languages/compiler.ts';
 import { bundle, isDefinition } from './bundle.ts';
 import { scriptModule } from './module.ts';
+import { ownSourceOf } from './own-source.ts';
 
 export const javaScript: Compiler = {
   compile: async (recipe, target, options) => {
@@ -55,7 +50,8 @@ export const javaScript: Compiler = {
     const read = makesFiles ? { ...recipe, input: { kind: 'files' } as const } : recipe;
     const linked = await scriptModule(bundled, read, options);
     const module = makesFiles ? packOutput(linked, 'files') : linked;
-    const marked = isDefinition(bundled) ? packDefinitionMark(module, bundled.runtime) : module;
-    await writeFile(target, packSource(marked, bundled.code));
+    const marked = isDefinition(bundled) ? packDefinitionMark(module) : module;
+    const hinted = packBuildHint(marked, release, await ownSourceOf(bundled, recipe.entry));
+    await writeFile(target, packSource(hinted, bundled.code));
   },
 };

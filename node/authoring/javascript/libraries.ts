@@ -16,12 +16,13 @@ import {
 import { sectionIds } from '../../program/linker/sections.ts';
 import { get, when } from './instructions.ts';
 import { hostFunctionIndex } from './read-rows.ts';
+import { runtimeFolder } from './runtime-files.ts';
 
 /** `reference` is the number by which the engine's host function recognizes a call of the library. */
 export const libraries = {
-  crypto: { file: 'signatures/crypto.wasm', entry: 'anwansi_crypto', reference: 2 },
-  encoder: { file: 'javascript-2/encoder/encoder.wasm', entry: 'anwansi_encode', reference: 3 },
-  native: { file: 'javascript-3/native/native.wasm', entry: 'anwansi_native', reference: 4 },
+  crypto: { file: 'crypto/crypto.wasm', entry: 'anwansi_crypto', reference: 2 },
+  encoder: { file: 'native/encoder.wasm', entry: 'anwansi_encode', reference: 3 },
+  native: { file: 'native/native.wasm', entry: 'anwansi_native', reference: 4 },
 } as const;
 
 export type EngineLibraryName = keyof typeof libraries;
@@ -32,11 +33,9 @@ type EngineLibrary = {
   readonly data: Uint8Array;
 };
 
-const runtimes = new URL('../../../programs/runtime/', import.meta.url);
-
 export async function openLibrary(name: EngineLibraryName): Promise<EngineLibrary> {
   const module = openModule(
-    new Uint8Array(await readFile(new URL(libraries[name].file, runtimes))),
+    new Uint8Array(await readFile(new URL(libraries[name].file, runtimeFolder))),
   );
   const hasData = module.sections.has(sectionIds.data);
   return { name, module, data: hasData ? shimData(module) : new Uint8Array() };

@@ -12,7 +12,7 @@ import { glue } from './glue.ts';
 import type { EngineLibraryName } from './libraries.ts';
 import { nameWarnings, neededNames, usedNames } from './names.ts';
 import { polyfillScript } from './polyfills.ts';
-import { cryptoModule } from './provided-modules.ts';
+import { compiledCryptoFile } from './provided-modules.ts';
 
 /** A bundle has Zod's translations only if it has all of Zod. */
 const wholeZod = /\/zod\/.*\/locales\/de\./;
@@ -32,20 +32,14 @@ export async function scriptModule(
   { signal, warn = () => {} }: BuildOptions,
 ): Promise<Uint8Array> {
   const transacts = isTable && bundled.exports.includes('transact');
-  const { runtime } = bundled;
   const libraries: EngineLibraryName[] = [];
-  if (bundled.files.includes(cryptoModule)) libraries.push('crypto');
-  if (isTable && runtime > 1) libraries.push('encoder');
-  if (transacts && runtime > 2) libraries.push('native');
-  const engine = await openEngine({
-    readsRows: transacts,
-    libraries,
-    watchesPromises: runtime > 1,
-  });
+  if (bundled.files.includes(compiledCryptoFile)) libraries.push('crypto');
+  if (isTable) libraries.push('encoder');
+  if (transacts) libraries.push('native');
+  const engine = await openEngine({ readsRows: transacts, libraries });
   const used = await usedNames(bundled);
   const setting = {
     entry,
-    runtime,
     takesRows: isRowsForm(input),
     takesFiles: input?.kind === 'files',
     steps: isTable && bundled.exports.includes('step'),

@@ -1,6 +1,7 @@
 /** The web APIs that the engine lacks, as a script for the programs that mention them. */
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { runtimeFolder } from './runtime-files.ts';
 
 /** Files of `programs/runtime/javascript/`, and the globals that each defines. */
 const polyfills = {
@@ -13,7 +14,7 @@ const polyfills = {
 
 export const polyfillNames: readonly string[] = Object.values(polyfills).flat();
 
-const folder = fileURLToPath(new URL('../../../programs/runtime/javascript/', import.meta.url));
+const folder = fileURLToPath(runtimeFolder);
 
 /** A script that defines each of these names that has a polyfill; empty if none has one. */
 export async function polyfillScript(names: ReadonlySet<string>): Promise<string> {

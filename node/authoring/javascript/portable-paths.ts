@@ -1,5 +1,5 @@
 /**
- * Hides from the bundler where files lie, so that a program from runtime 2 on cannot depend on it.
+ * Hides from the bundler where files lie, so that a program cannot depend on it.
  *
  * The bundler sees only *names*. A package's file is named like `node_modules/zod@4.1.0/index.js`, and any
  * other file by the relative imports that lead to it. So hoisted, nested, linked and duplicated packages

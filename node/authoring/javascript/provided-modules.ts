@@ -3,40 +3,40 @@
 import { readFile } from 'node:fs/promises';
 import { posix } from 'node:path';
 import type { Plugin } from 'esbuild';
-import type { RuntimeVersion } from '../languages/compiler.ts';
 import { definitionModules, loadDefinitionFile } from './definition-module.ts';
+import { runtimeFolder } from './runtime-files.ts';
 
+/** The global symbol under which a program finds the compiled functions for signatures and hashes. */
 export const cryptoModule = 'anwansi:crypto';
+/** A bundle with this file needs those functions. */
+export const compiledCryptoFile = 'anwansi:modules/compiled-crypto.js';
 
 const namespace = 'anwansi';
-const runtimes = new URL('../../../programs/runtime/', import.meta.url);
+const provided = (path: string) => ({ namespace, path, sideEffects: false });
 
-/** The modules of runtime 1 are named like `crypto`, and later ones by their files. */
-export function providedModules(runtime: RuntimeVersion): Plugin {
-  const provided = (path: string) => ({ namespace, path, sideEffects: false });
-  return {
-    name: 'provided modules',
-    setup: (bundler) => {
-      bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, (asked) => {
-        const name = asked.path.slice('anwansi:'.length);
-        const isReplaced = runtime === 3 && name !== 'private';
-        const isInRuntime = asked.namespace === namespace;
-        if (isReplaced && (!isInRuntime || asked.importer.startsWith('table/')))
-          return provided(`javascript-3/modules/${name}.js`);
-        // The modules of later runtimes import those of runtime 1.
-        return provided(runtime === 1 || isInRuntime ? name : `javascript-2/modules/${name}.js`);
-      });
-      bundler.onResolve({ filter: /^anwansi(\/table|:definition)$/ }, ({ path }) =>
-        provided(definitionModules[path]!),
-      );
-      bundler.onResolve({ filter: /^\./, namespace }, ({ path, importer }) =>
-        provided(posix.join(importer, '..', path)),
-      );
-      bundler.onLoad({ filter: /./, namespace }, async ({ path }) => {
-        if (path.startsWith('table/')) return loadDefinitionFile(runtime, path);
-        const file = path.endsWith('.js') ? path : `signatures/${path}.js`;
-        return { contents: await readFile(new URL(file, runtimes), 'utf8') };
-      });
-    },
-  };
-}
+export const providedModules: Plugin = {
+  name: 'provided modules',
+  setup: (bundler) => {
+    bundler.onResolve({ filter: /^anwansi:(crypto|private|requests)$/ }, ({ path }) =>
+      provided(`modules/${path.slice('anwansi:'.length)}.js`),
+    );
+    bundler.onResolve({ filter: /^anwansi(\/table|:definition)$/ }, ({ path }) =>
+      provided(definitionModules[path]!),
+    );
+    bundler.onResolve({ filter: /^\./, namespace }, ({ path, importer }) =>
+      provided(posix.join(importer, '..', path)),
+    );
+    bundler.onLoad({ filter: /./, namespace }, async ({ path }) =>
+      path.startsWith('table/')
+        ? loadDefinitionFile(path)
+        : { contents: await readFile(new URL(path, runtimeFolder), 'utf8') },
+    );
+  },
+};
+
+/** Leaves those modules out of a bundle, which then has only the author's code and packages. */
+export const withoutProvidedModules: Plugin = {
+  name: 'without provided modules',
+  setup: (bundler) =>
+    bundler.onResolve({ filter: /^anwansi(:|\/table$)/ }, () => ({ external: true })),
+};

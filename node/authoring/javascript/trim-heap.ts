@@ -2,6 +2,7 @@
 import { assert } from '../../../protocol/assert.ts';
 import type { Memory } from '../../sandbox/executor/engine.ts';
 import type { Bundle } from './bundle.ts';
+import { codeRuns } from './own-source.ts';
 
 /** Offsets in the pinned engine's `JSRuntime`, and in its `JSFunctionBytecode`, which is in the list of objects. */
 const runtimeField = {
@@ -50,25 +51,17 @@ export function dropSources(
 }
 
 /** Returns a test for the functions that only Anwansi's own modules have. */
-export function isProvidedBy({ code, files, pieces }: Bundle): (source: string) => boolean {
-  const lineStarts = [0, ...Array.from(code.matchAll(/\n/g), ({ index }) => index + 1)];
-  const texts = { provided: '', other: '' };
-  let row = 0;
-  let column = 0;
-  let file = -1;
-  let start = 0;
-  const addUntil = (end: number): void => {
-    texts[files[file]?.startsWith('anwansi:') ? 'provided' : 'other'] += code.slice(start, end);
-    start = end;
-  };
-  for (let at = 0; at < pieces.length; at += 4) {
-    row += pieces[at]!;
-    column = pieces[at + 1]! + (pieces[at]! > 0 ? 0 : column);
-    addUntil(lineStarts[row]! + column);
-    file += pieces[at + 2]!;
-  }
-  addUntil(code.length);
-  return (source) => texts.provided.includes(source) && !texts.other.includes(source);
+export function isProvidedBy(bundle: Bundle): (source: string) => boolean {
+  const runs = codeRuns(bundle);
+  const textOf = (isProvided: boolean): string =>
+    runs
+      .flatMap((run) =>
+        run.isProvided === isProvided ? bundle.code.slice(run.start, run.end) : [],
+      )
+      .join('');
+  const provided = textOf(true);
+  const other = textOf(false);
+  return (source) => provided.includes(source) && !other.includes(source);
 }
 
 /** Frees the objects that only refer to each other. The engine does that when it next creates an object. */

@@ -8,11 +8,6 @@ import { AuthoringError } from '../../program/error.ts';
 
 const run = promisify(execFile);
 
-/** The versions of the code that is linked into JavaScript programs. A released one never changes. */
-export const runtimeVersions = [1, 2, 3] as const;
-export type RuntimeVersion = (typeof runtimeVersions)[number];
-export const newestRuntime: RuntimeVersion = 3;
-
 /** The sources of a program. */
 export type ProgramSources = {
   /** Source folders; the first contains the entry file. */
@@ -28,8 +23,6 @@ export type ProgramSources = {
   readonly input?: InputForm | undefined;
   /** Whether it is the program of a table. */
   readonly isTable?: boolean;
-  /** For JavaScript and TypeScript. The default is 1. */
-  readonly runtime?: RuntimeVersion | undefined;
 };
 
 export type BuildOptions = {

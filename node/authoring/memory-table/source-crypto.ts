@@ -1,4 +1,4 @@
-/** The function of programs/runtime/signatures/crypto.c, for a definition's source. */
+/** The function of programs/runtime/javascript/crypto/crypto.c, for a definition's source. */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
 import {

@@ -1,4 +1,4 @@
-/** The functions of programs/runtime/javascript-3/native/native.c, for a definition's source. */
+/** The functions of programs/runtime/javascript/native/native.c, for a definition's source. */
 import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
 
 /** Answers a request of a transaction's import. */

@@ -1,5 +1,5 @@
 /**
- * Runs a definition in this process, in place of a sandbox. It uses the scripts of the newest runtime, so
+ * Runs a definition in this process, in place of a sandbox. It uses the runtime's scripts, so
  * values, refusals, promises and signed requests behave as in a built program. It counts no fuel.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -18,6 +18,7 @@ import {
 } from '../../definition/program.ts';
 import type { RuntimeFunctions } from '../../definition/runtime.ts';
 import type { TableDefinition } from '../../definition/types.ts';
+import { currentDefinitionRuntime } from '../../program/kind.ts';
 import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { cryptoModule, providedModules } from '../javascript/provided-modules.ts';
 import { runtimeScript } from '../javascript/runtime-script.ts';
@@ -51,13 +52,13 @@ async function loadRuntime() {
     bundle: true,
     write: false,
     globalName: 'requests',
-    plugins: [providedModules(3)],
+    plugins: [providedModules],
   });
   const requests = new Function('globalThis', `${outputFiles[0]!.text} return requests;`)({
     [Symbol.for(cryptoModule)]: compiledCrypto,
   });
   // The runtime changes its console and its global object, so it gets its own.
-  const script = await runtimeScript({ runtime: 3, steps: true, transacts: true });
+  const script = await runtimeScript({ steps: true, transacts: true });
   const globals: Record<symbol, RuntimeFunctions> = {};
   const extend = new Function('console', 'globalThis', `return ${script}`)({}, globals);
   // A definition is connected once, but each call has a fresh runtime.
@@ -156,5 +157,5 @@ async function sourceExecutor(definition: TableDefinition): Promise<Executor> {
 export async function sourceProgram(definition: TableDefinition): Promise<MemoryProgram> {
   const { signal } = new AbortController();
   const sandbox = { executor: await sourceExecutor(definition), programPath: '', signal };
-  return { sandbox, runtime: 3 };
+  return { sandbox, runtime: currentDefinitionRuntime };
 }

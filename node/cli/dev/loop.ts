@@ -19,13 +19,12 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { openProject, type Project } from '../../authoring/project.ts';
-import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { toCliError } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
 import { hintOf, ofSystem } from '../frame/error-to-exit-code.ts';
 import { buildProject } from '../program/build-project.ts';
-import { deployProgram } from '../table/deploy.ts';
+import { deployProgram } from '../table/install.ts';
 import { type Opened, withTables } from '../table/open.ts';
 import { nextTransition, printCalls } from './calls.ts';
 import { printEvent } from './print.ts';
@@ -101,15 +100,13 @@ async function installOnSave(loop: Loop, onUsable: () => void): Promise<void> {
 }
 
 async function buildAndInstall(loop: Loop): Promise<void> {
-  const { context, tables, table } = loop;
+  const { context, table } = loop;
   const startedAt = performance.now();
   const program = await buildProject(context, await openProject(loop.project.folder));
   const buildMs = Math.round(performance.now() - startedAt);
   const cid = formatCid(blobCid(program));
   if (!(await isUsable(loop))) await createSeeded(loop, program);
-  else if (isDefinitionProgram(program) && definitionRuntime(program) >= 3)
-    await deployProgram(context, loop, program);
-  else if ((await tables.status(table)).program !== cid) await tables.configure(table, { program });
+  else await deployProgram(context, loop, program);
   const elapsedMs = Math.round(performance.now() - startedAt);
   printEvent(context, { event: 'installed', table, program: cid, buildMs, elapsedMs }, [
     `installed the program of ${table} in ${(elapsedMs / 1_000).toFixed(1)} s`,

@@ -57,9 +57,8 @@ export const tableAudit = defineCommand({
         'missing --since',
         'Add --since VERSION, the last version that you accept as it is. `anwansi table log` lists the versions.',
       );
-    const programs = (
-      await Promise.all(values.program.map((one) => programIds(one, context)))
-    ).flat();
+    const copies = await Promise.all(values.program.map((one) => allowedProgram(one, context)));
+    const programs = copies.flatMap(({ ids }) => ids);
     const { printReport, verdictCode } = await import('../verify/print-report.ts');
     let exitCode: number | undefined;
     await withTables(context, values, 'replay', async ({ tables, table }) => {
@@ -67,10 +66,14 @@ export const tableAudit = defineCommand({
         since,
         saved,
         programs: programs.length > 0 ? programs : undefined,
+        ownBuild: copies.find(({ ownBuild }) => ownBuild)?.ownBuild,
         // Most receipts of one run carry the same votes.
         suite: rememberingSuite(nativeSuite),
       });
-      if (save !== undefined) await writeWhole(save, evidence);
+      // The file would list your build as the only allowed one, and so accuse the owner.
+      const isOtherBuild = report.code === 'AUDIT_OTHER_BUILD';
+      if (save !== undefined && isOtherBuild) context.output.note(`${save} was not written`);
+      else if (save !== undefined) await writeWhole(save, evidence);
       const facts = [...report.facts, ...edits.map(editFact).flatMap(withEscapedWords)];
       printReport({ ...report, facts }, null, context.output, { edits });
       exitCode = verdictCode(report);
@@ -79,18 +82,22 @@ export const tableAudit = defineCommand({
   },
 });
 
-async function programIds(given: string, context: Context): Promise<Uint8Array[]> {
+type AllowedProgram = { readonly ids: readonly Uint8Array[]; readonly ownBuild?: Uint8Array };
+
+async function allowedProgram(given: string, context: Context): Promise<AllowedProgram> {
   const id = parseCid(given);
-  if (id !== null) return [id];
+  if (id !== null) return { ids: [id] };
   const { resolvePath } = context;
   // The module in a folder need not come from the source beside it.
   if (existsSync(join(resolvePath(given), projectFile))) {
     const { programCopy } = await import('../verify/program-copy.ts');
     const { bytes } = await programCopy(given, new Uint8Array(), (module) => module, context);
-    return [blobCid(tableProgram({ ...admittedProgram(bytes), name: given }))];
+    const ownBuild = tableProgram({ ...admittedProgram(bytes), name: given });
+    return { ids: [blobCid(ownBuild)], ownBuild };
   }
   const program = await loadStepProgram(given, resolvePath);
-  return [blobCid(tableProgram(program)), ...earlierBuildsOf(program).map((one) => parseCid(one)!)];
+  const earlier = earlierBuildsOf(program).map((one) => parseCid(one)!);
+  return { ids: [blobCid(tableProgram(program)), ...earlier] };
 }
 
 function editFact({ version, changed }: AuditedTable['edits'][number]): Fact {

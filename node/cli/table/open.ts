@@ -2,13 +2,16 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { sourceOf } from '../../../protocol/receipt/job/question.ts';
 import { loadStepProgram } from '../../authoring/load-program.ts';
 import { instantMs } from '../../base/printed-values.ts';
+import { release } from '../../base/release.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
 import { spaceWarner } from '../../client/tables/low-space.ts';
 import type { ChangedRows } from '../../client/tables/read/changed-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
+import { builtBy, releaseOf } from '../../program/build-hint.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
@@ -165,5 +168,10 @@ export function changedRowLines({ rows, truncated }: ChangedRows): readonly stri
 /** Loads the program that an option names. */
 export async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
   if (given === 'none') return null;
-  return tableProgram(await loadStepProgram(given, context.resolvePath));
+  const program = tableProgram(await loadStepProgram(given, context.resolvePath));
+  if (sourceOf(program) !== null && releaseOf(program) !== release)
+    context.output.note(
+      `${given} has the runtime of release ${builtBy(program)}. Build its source again to get that of ${release}.`,
+    );
+  return program;
 }

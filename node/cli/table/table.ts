@@ -24,9 +24,10 @@ import { costLine } from './applied-lines.ts';
 import { tableApply } from './apply.ts';
 import { readingsOf } from './backup.ts';
 import { tableCall } from './call.ts';
-import { tableDeploy, warnOfDangers } from './deploy.ts';
+import { tableDeploy } from './deploy.ts';
 import { tableMirror, tableWatch } from './follow.ts';
 import { inputFileOptions, openInputFile, openRowsFile } from './input-file.ts';
+import { deployProgram } from './install.ts';
 import {
   countOption,
   fileOption,
@@ -113,13 +114,13 @@ const create = defineCommand({
     ...ownerOptions,
     tableFormat: countOption(
       'N',
-      'Storage format, 1 or 2. Format 2 suits small writes to a large table. A program with transact implies it.',
+      'Storage format (default: 2). In the older format 1, the proof of a row also shows other rows.',
       1,
       2,
     ),
     separator: textOption(
       'TEXT',
-      'Store rows together whose keys are equal up to this text, such as /. Implies format 2.',
+      'Store rows together whose keys are equal up to this text, such as /.',
     ),
     loss: {
       ...textOption('P', 'Maximum error probability over the table’s lifetime.'),
@@ -198,7 +199,12 @@ const configure = defineCommand({
   options: {
     ...tableOptions,
     priceLimit,
-    program: textOption('PROGRAM', programText),
+    program: textOption('PROGRAM', `${programText} It is installed as by \`table deploy\`.`),
+    unchecked: {
+      kind: 'flag',
+      describe:
+        'Install a definition without checking or migrating the rows, which can strand rows or erase fields.',
+    },
     writers,
     ...ownerOptions,
   },
@@ -209,16 +215,21 @@ const configure = defineCommand({
         'there is nothing to change',
         'Give --program or --writers, or --owners, --threshold, --bulk or --seal.',
       );
+    if (values.unchecked && program === undefined)
+      throw usageError('--unchecked needs --program', 'Leave out --unchecked.');
     return withTables(context, values, 'write', async (opened) => {
       const { tables, table, genesis } = opened;
       const before = await tables.status(table);
       const settings = {
         ...(await ownerSettings(values, genesis)),
-        program: program === undefined ? undefined : await programOf(program, context),
         writers: await writersOf(values.writers, genesis),
       };
-      await warnOfDangers(context, opened, settings.program);
-      const view = await tables.configure(table, settings);
+      const module = program === undefined ? undefined : await programOf(program, context);
+      if (module)
+        await deployProgram(context, opened, module, { settings, isUnchecked: values.unchecked });
+      const view = module
+        ? await tables.status(table)
+        : await tables.configure(table, { ...settings, program: module });
       const removed = before.writers?.filter((one) => view.writers?.includes(one) === false) ?? [];
       if (removed.length > 0)
         context.output.warn(

@@ -2,22 +2,20 @@
 import { existsSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { sameBytes } from '../../../protocol/bytes.ts';
-import { compareProgram, isSameExample } from '../../../protocol/receipt/job/question.ts';
+import { isSameExample } from '../../../protocol/receipt/job/question.ts';
 import { buildProgram } from '../../authoring/build.ts';
 import { earlierBuildsOf, loadProgram } from '../../authoring/load-program.ts';
 import { openProject } from '../../authoring/project.ts';
 import { isFile, projectFile } from '../../authoring/project-folder.ts';
-import { recipesDiffer } from '../../engines/python/recipe.ts';
 import { programOrigin } from '../../engines/wasi/origin.ts';
 import { readCommand } from '../../engines/wasi/read-command.ts';
 import { AuthoringError } from '../../program/error.ts';
-import type { BuiltProgram, FileContent } from '../../verifier/request.ts';
+import type { BuiltProgram } from '../../verifier/request.ts';
 import type { Context } from '../frame/command.ts';
 
 /**
  * Loads the user's copy of a program. A project folder is rebuilt, because its existing module may not
- * match its source. That module is accepted only if the source does not contradict it, and with a
- * warning.
+ * match its source. That module is accepted only if the source cannot be built here, and with a warning.
  * @param ran - The program in the receipt.
  * @param asRun - Links a module the same way that `ran` was linked.
  */
@@ -42,20 +40,17 @@ export async function programCopy(
   }
   const project = await openProject(folder);
   const kept = await loadProgram(project.target, resolvePath).catch(() => null);
-  const isKept = kept !== null && sameBytes(asRun(kept.bytes), ran);
-  const module = { name: join(name, relative(folder, project.target)), bytes: ran };
-  const unconfirmed = (why: string): FileContent => {
-    output.warn(`${why}: rely on that source only if you built ${module.name} yourself`);
-    return module;
-  };
   try {
     const bytes = asRun(await buildProgram(project.recipe, { signal }));
-    if (isKept && !recipesDiffer(ran, bytes) && compareProgram(ran, bytes).value === 'other-build')
-      return unconfirmed(`this version builds a different module from the source in ${name}`);
-    return { name: `a new build of ${name}`, bytes };
+    return { name: `a new build of ${name}`, bytes, rebuilt: { kept: kept?.bytes ?? null } };
   } catch (error) {
+    const isKept = kept !== null && sameBytes(asRun(kept.bytes), ran);
     if (!(isKept && error instanceof AuthoringError && error.code === 'PROGRAM_TOOL_MISSING'))
       throw error;
-    return unconfirmed(`the source in ${name} cannot be built here`);
+    const module = join(name, relative(folder, project.target));
+    output.warn(
+      `the source in ${name} cannot be built here: rely on that source only if you built ${module} yourself`,
+    );
+    return { name: module, bytes: ran };
   }
 }

@@ -25,10 +25,7 @@ import {
 } from './plan.ts';
 import { type RowSurvey, type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
 
-export type NewProgram = Pick<OpenedVersion, 'programId'> & {
-  readonly sandbox: TableSandbox;
-  readonly runtime: number;
-};
+export type NewProgram = Pick<OpenedVersion, 'programId'> & { readonly sandbox: TableSandbox };
 
 export type DeploymentTarget = {
   readonly access: TableAccess;
@@ -43,8 +40,6 @@ export type DeploymentOptions = Pick<SurveyOptions, 'rowsPerShare'> & {
 };
 
 export type PreparedDeployment = DeploymentPlan & {
-  /** False if only a sample of the rows was checked. */
-  readonly isWhole: boolean;
   /** Installs the program, and migrates. Returns the last version that it has seen. */
   readonly run: (target: DeploymentTarget) => Promise<number>;
 };
@@ -91,12 +86,11 @@ async function unfinishedDangers(
   version: OpenedVersion,
   before: DefinitionOutline,
   after: DefinitionOutline,
-  rowCountMax: number,
 ): Promise<string[]> {
   const dropped = droppedMigrations(before, after);
   if (dropped.length === 0) return [];
   const { migrated } = await version.withProgram((sandbox) =>
-    surveyRows(version, { sandbox, outline: before, canInspect: true }, { rowCountMax }),
+    surveyRows(version, { sandbox, outline: before }),
   );
   return dropped
     .filter((number) => migrated[number] !== undefined)
@@ -112,21 +106,31 @@ function evidenceOf({ indexes, routes }: RowSurvey): string[] {
   return [...indexes, ...moving].flatMap(([, key]) => key ?? []);
 }
 
-/** Only reads. @param rowCountMax - Checks a sample of a larger table. */
+const noOutline: DefinitionOutline = { operations: {}, indexes: {} };
+
+/** A table may have had a plain program so far, or none. */
+async function installedOutline(version: OpenedVersion): Promise<DefinitionOutline> {
+  try {
+    return await version.withProgram((installed) => outlineIn(version, installed));
+  } catch (error) {
+    if (error instanceof TableError && error.code === 'TABLE_NO_DEFINITION') return noOutline;
+    throw error;
+  }
+}
+
+/** Only reads. */
 export async function prepareDeployment(
   access: Pick<TableAccess, 'latest'>,
-  { sandbox, runtime, programId }: NewProgram,
+  { sandbox, programId }: NewProgram,
   options: DeploymentOptions = {},
-  rowCountMax = Number.POSITIVE_INFINITY,
 ): Promise<PreparedDeployment> {
   const { onProgress, ...rest } = options;
   const version = await access.latest({});
-  const before = await version.withProgram((installed) => outlineIn(version, installed));
+  const before = await installedOutline(version);
   const outline = await outlineIn(version, sandbox);
-  const program = { sandbox, outline, canInspect: runtime >= 3 };
+  const program = { sandbox, outline };
   const survey = await surveyRows(version, program, {
     ...rest,
-    rowCountMax,
     onProgress: (done, total) => onProgress?.('checking', done, total),
   });
   const isInstalled = programId === version.programId;
@@ -139,7 +143,7 @@ export async function prepareDeployment(
     dangers.push(
       // A row that is rejected has no entries, so every index would seem to change.
       ...(dangers.length === 0 ? changed.dangers : []),
-      ...(await unfinishedDangers(version, before, outline, rowCountMax)),
+      ...(await unfinishedDangers(version, before, outline)),
     );
   }
   const run: PreparedDeployment['run'] = async (target) => {
@@ -154,5 +158,5 @@ export async function prepareDeployment(
     throwIfLate(planOf(before, outline, second, isInstalled).dangers);
     return (await target.access.latest({})).version;
   };
-  return { ...plan, dangers, warnings, isWhole: survey.isWhole, run };
+  return { ...plan, dangers, warnings, run };
 }

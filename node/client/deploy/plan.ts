@@ -125,7 +125,7 @@ export function droppedMigrations(before: DefinitionOutline, after: DefinitionOu
 }
 
 export function unfinishedText(text: string, rows: number): string {
-  return `the installed migration "${text}" has not been stored in ${counted(rows, 'row')}; keep it until a deployment has finished, or abandon it with \`anwansi table configure\``;
+  return `the installed migration "${text}" has not been stored in ${counted(rows, 'row')}; keep it until a deployment has finished, or abandon it with \`anwansi table configure --unchecked\``;
 }
 
 /** @param isInstalled - Whether the table already has the program of `after`. */

@@ -13,8 +13,6 @@ import { firstKeys } from './pieces.ts';
 export type SurveyedProgram = {
   readonly sandbox: TableSandbox;
   readonly outline: DefinitionOutline;
-  /** Runtime 2 has no `$inspect`, so only the names of its collections can be compared. */
-  readonly canInspect: boolean;
 };
 
 export type DangerKind =
@@ -51,12 +49,9 @@ export type RowSurvey = {
   isMovePending: boolean;
   /** How many index entries belong to no declared index. */
   oldEntryCount: number;
-  /** False if the survey has stopped at its limit of rows. */
-  isWhole: boolean;
 };
 
 export type SurveyOptions = {
-  readonly rowCountMax?: number;
   /** Gets the keys that need `$migrate`, once for each share of the table. */
   readonly repair?: (keys: readonly string[]) => Promise<void>;
   readonly onProgress?: (done: number, total: number) => void;
@@ -161,12 +156,11 @@ export async function surveyRows(
   program: SurveyedProgram,
   options: SurveyOptions = {},
 ): Promise<RowSurvey> {
-  const { rowCountMax = Number.POSITIVE_INFINITY, rowsPerShare = rowsPerShareDefault } = options;
-  const { outline, canInspect, sandbox } = program;
+  const { rowsPerShare = rowsPerShareDefault } = options;
+  const { outline, sandbox } = program;
   const sources = new Set(outline.migrations?.flatMap(({ from }) => from ?? []));
   const isCollection = (name: string): boolean => Object.hasOwn(outline.indexes, name);
-  const isWhole = version.rowCount <= rowCountMax;
-  const shareCount = isWhole ? Math.max(1, Math.ceil(version.rowCount / rowsPerShare)) : 1;
+  const shareCount = Math.max(1, Math.ceil(version.rowCount / rowsPerShare));
   const survey: RowSurvey = {
     dangers: new Map(),
     dangersLeft: dangerCountMax,
@@ -177,7 +171,6 @@ export async function surveyRows(
     routes: new Map(),
     isMovePending: false,
     oldEntryCount: 0,
-    isWhole,
   };
   let done = 0;
 
@@ -193,8 +186,6 @@ export async function surveyRows(
     if (shareOf(id, shareCount) !== number) return false;
     if (index !== undefined && (isCollection(name!) || sources.has(name!)))
       share.stored.set(key, value);
-    if (index === undefined && !canInspect && !isCollection(name!))
-      addDanger(survey, 'stranded', name!, key);
     return index === undefined;
   };
 
@@ -213,12 +204,11 @@ export async function surveyRows(
         const value = valueOfLine(line, quoted(key));
         if (sortRow(share, number, key, value)) rows.set(key, value);
       }
-      if (canInspect) await inspect(version, program, rows, addFindings.bind(null, survey, share));
+      await inspect(version, program, rows, addFindings.bind(null, survey, share));
       done += lines.length;
       options.onProgress?.(Math.floor(done / shareCount), version.rowCount);
-      if (!isWhole && done >= rowCountMax) break;
     }
-    if (isWhole && canInspect) compareEntries(survey, share, outline);
+    compareEntries(survey, share, outline);
     await options.repair?.([...share.repairs]);
   }
   return survey;

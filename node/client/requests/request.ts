@@ -3,7 +3,7 @@
  *
  * The signature covers the table's address and creation time, which do not travel with the request. The
  * program adds its own, so a request is valid for one table only. When the program runs a request, it writes
- * a *marker* row with the outcome. `programs/runtime/signatures/requests.js` is the program's side.
+ * a *marker* row with the outcome. `programs/runtime/javascript/modules/requests.js` is the program's side.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { randomBytes } from '@noble/hashes/utils.js';

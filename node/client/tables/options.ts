@@ -114,6 +114,7 @@ const watching: OptionNames<WatchOptions> = {
 const auditing: OptionNames<TableAuditOptions> = {
   since: true,
   programs: true,
+  ownBuild: true,
   saved: true,
   suite: true,
 };

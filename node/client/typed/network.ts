@@ -81,6 +81,17 @@ export async function openLatest(
   table: Uint8Array,
   recency: Recency,
 ): Promise<OpenedVersion> {
+  const { name, version } = await openRows(session, table, recency);
+  if (version.programId === '') throw noDefinition(name);
+  return version;
+}
+
+/** The `programId` is empty if the table has no program. */
+async function openRows(
+  session: TableSession,
+  table: Uint8Array,
+  recency: Recency,
+): Promise<{ readonly name: string; readonly version: OpenedVersion }> {
   const latest = await provedRow(session, table, '-', recency).catch((cause: unknown) => {
     throw isBehind(cause)
       ? new TableError('TABLE_READ_STALE', cause.message, {}, { cause })
@@ -88,12 +99,13 @@ export async function openLatest(
   });
   const { head, blockTimeMs } = latest;
   const { name, program } = head;
-  if (program === null || head.format === 1 || head.separator !== separator)
-    throw noDefinition(name);
+  if (head.format === 1 || head.separator !== separator) throw noDefinition(name);
   const { createdMs } = head;
-  const installed = () =>
-    programOf(session, program, (shared) => fetchDefinition(shared, table, name, program));
-  return {
+  const installed = async () => {
+    if (program === null) throw noDefinition(name);
+    return programOf(session, program, (shared) => fetchDefinition(shared, table, name, program));
+  };
+  const version: OpenedVersion = {
     version: head.version,
     timeMs: blockTimeMs,
     scope: { table: hex(table), createdMs },
@@ -101,10 +113,16 @@ export async function openLatest(
     open: remoteTrie(session.ask, table, head),
     proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
     runtime: async () => definitionRuntime((await installed()).bytes),
-    programId: hex(program),
+    programId: program === null ? '' : hex(program),
     isCurrent: false,
-    awaitChange: (spans, signal) =>
-      awaitNotice(withSignal(session, signal), table, { version: head.version, program, spans }),
+    awaitChange: async (spans, signal) => {
+      if (program === null) throw noDefinition(name);
+      await awaitNotice(withSignal(session, signal), table, {
+        version: head.version,
+        program,
+        spans,
+      });
+    },
     withProgram: async (use) => {
       const { bytes } = await installed();
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);
@@ -115,6 +133,7 @@ export async function openLatest(
       );
     },
   };
+  return { name, version };
 }
 
 /** @throws TableError TABLE_UNKNOWN, TABLE_NO_DEFINITION */
@@ -123,13 +142,27 @@ export async function networkAccess(
   table: Uint8Array,
   fuel?: bigint,
 ): Promise<TableAccess> {
+  // A plain program could give a meaning of its own to the messages of a definition.
+  await (await openLatest(session, table, {})).withProgram(async () => undefined);
+  return accessThrough(openLatest, session, table, fuel);
+}
+
+/** For a deployment, which also reads a table that has no definition yet. */
+export function deploymentAccess(session: TableSession, table: Uint8Array): TableAccess {
+  return accessThrough(async (...given) => (await openRows(...given)).version, session, table);
+}
+
+function accessThrough(
+  open: typeof openLatest,
+  session: TableSession,
+  table: Uint8Array,
+  fuel?: bigint,
+): TableAccess {
   const address = hex(table);
   const tables = tableAccountOf(session);
   const writer = tables.writer(address, { entry: 'transact', fuel });
   const latest: TableAccess['latest'] = ({ signal, maxAgeMs, minVersion }) =>
-    openLatest(signal ? withSignal(session, signal) : session, table, { maxAgeMs, minVersion });
-  // A plain program could give a meaning of its own to the messages of a definition.
-  await (await latest({})).withProgram(async () => undefined);
+    open(signal ? withSignal(session, signal) : session, table, { maxAgeMs, minVersion });
   return {
     address,
     writer: hex(session.account),

@@ -1,8 +1,8 @@
 /** Starts the servers that run alongside a node: first its HTTP API, then its metrics. */
 
-import { readFileSync } from 'node:fs';
 import type { Peer } from '../../api-schema/schemas.ts';
 import { isLoopback } from '../../base/loopback.ts';
+import { release } from '../../base/release.ts';
 import { createApi } from '../api/app.ts';
 import { type ApiEvent, boundedLog } from '../api/dependencies.ts';
 import { epochOf } from '../api/epoch-view.ts';
@@ -19,10 +19,7 @@ import type { Log } from './log.ts';
 import type { ServerDeps, ServerStart } from './start.ts';
 import { tableSpaceFinding, watchTableGrowth } from './table-growth.ts';
 
-const { version } = JSON.parse(
-  readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'),
-) as { version: string };
-const software = `anwansi/${version}`;
+const software = `anwansi/${release}`;
 
 // The metrics include counters of the API and share its token, so they start after it.
 const measuring = new WeakMap<ServerDeps, { metrics: Metrics; token: GuardOptions['token'] }>();

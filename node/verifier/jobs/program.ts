@@ -11,7 +11,14 @@ import { linkedAgain } from '../../engines/wasi/link.ts';
 import { programOrigin } from '../../engines/wasi/origin.ts';
 import { programOutput } from '../../program/output.ts';
 import { type CopyComparison, type Dependency, notCompared } from '../evidence.ts';
-import type { FileContent, ProgramSource, VerifyHost, VerifyRequest } from '../request.ts';
+import { otherBuildAdvice } from '../other-build.ts';
+import type {
+  BuiltProgram,
+  FileContent,
+  ProgramSource,
+  VerifyHost,
+  VerifyRequest,
+} from '../request.ts';
 import { programWords } from '../text.ts';
 
 /** A copy that is a built module. */
@@ -31,7 +38,7 @@ export type JobProgram = {
   /** Set if `supplied` is the stand-in of a Python script: the content id of the real program. */
   readonly standsFor?: Cid | undefined;
   /** The reader's copy, linked like the program that ran. */
-  readonly copy: FileContent | undefined;
+  readonly copy: BuiltProgram | undefined;
   /** Set if the reader gave RECEIPT.wasm as the copy: its name. That file proves nothing. */
   readonly sendersCopy?: string;
 };
@@ -76,7 +83,7 @@ async function built(
   source: ProgramSource,
   ran: Uint8Array,
   host: VerifyHost,
-): Promise<FileContent> {
+): Promise<BuiltProgram> {
   if (programOrigin(ran) === null && programOutput(ran) !== 'kept')
     return source.build(ran, (module) => module);
   const { shims, keeper } = await host.linkedModules();
@@ -94,7 +101,10 @@ async function withEngineOf(
   return { ...copy, bytes: await python.buildProgram(recipe, 1, signal) };
 }
 
-export function compareProgramCopy(ran: Uint8Array, copy: FileContent | undefined): CopyComparison {
+export function compareProgramCopy(
+  ran: Uint8Array,
+  copy: BuiltProgram | undefined,
+): CopyComparison {
   if (copy === undefined) return notCompared;
   if (recipesDiffer(ran, copy.bytes)) {
     const reason = 'the job ran a different program from yours';
@@ -102,7 +112,8 @@ export function compareProgramCopy(ran: Uint8Array, copy: FileContent | undefine
   }
   const { code, because } = compareProgram(ran, copy.bytes);
   if (code === null) return { status: 'same', copy: copy.name };
-  return { status: 'different', copy: copy.name, code, reason: because };
+  const advice = copy.rebuilt && { where: otherBuildAdvice(copy.bytes, ran) };
+  return { status: 'different', copy: copy.name, code, reason: because, ...advice };
 }
 
 export function programDependency(

@@ -69,7 +69,14 @@ export async function tableHistoryEvidence(
     const compared = built.map((copy) =>
       compareBlob(program, copy, { code: 'AUDIT_OTHER_PROGRAM', reason }),
     );
-    return compared.find(({ status }) => status === 'same') ?? compared[0] ?? notCompared;
+    const isOtherBuild = (one: CopyComparison): boolean =>
+      'code' in one && one.code === 'AUDIT_OTHER_BUILD';
+    return (
+      compared.find(({ status }) => status === 'same') ??
+      compared.find(isOtherBuild) ??
+      compared[0] ??
+      notCompared
+    );
   });
 }
 

@@ -30,6 +30,7 @@ import {
   type ReportFinding,
   reportFinding,
 } from '../evidence.ts';
+import { otherBuildAdvice } from '../other-build.ts';
 import {
   auditSettings,
   type BuiltProgram,
@@ -172,7 +173,12 @@ export function compareBlob(
     (sameBytes(cid, blobCid(copy.bytes)) || copy.earlierIds?.includes(idText(cid)))
   )
     return { status: 'same', copy: copy.name };
-  return { status: 'different', copy: copy.name, ...objection };
+  if (cid === null || copy.rebuilt === undefined)
+    return { status: 'different', copy: copy.name, ...objection };
+  const { kept } = copy.rebuilt;
+  const where = otherBuildAdvice(copy.bytes, kept && sameBytes(blobCid(kept), cid) ? kept : null);
+  const reason = `${objection.reason}; ${where}`;
+  return { status: 'different', copy: copy.name, code: 'AUDIT_OTHER_BUILD', reason, where };
 }
 
 function programText({ program, isEdit, isConversion, isUnknown }: ProgramHolder): string {

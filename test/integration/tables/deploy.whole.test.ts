@@ -1,4 +1,4 @@
-// Goal: `table deploy` migrates a shared table with one approval of each owner, `table configure` warns, and
+// Goal: `table deploy` migrates a shared table with one approval of each owner, `table configure` has the same checks, and
 // built programs have the features that row-ids.test.ts checks on their source.
 // Method: the commands, on a development network.
 import { writeFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ afterAll(terminal.close);
 async function build(file: string): Promise<void> {
   const entry = basename(file);
   const sources = [join(packageRoot, dirname(file))] as const;
-  const kind = { language: 'ts', runtime: 3, isOwn: true, isTable: true } as const;
+  const kind = { language: 'ts', isOwn: true, isTable: true } as const;
   const recipe = { name: 'p', version: '1', cut: { kind: 'lines' } as const, sources, entry };
   writeFileSync(
     terminal.at(entry.replace('.ts', '.wasm')),
@@ -57,13 +57,33 @@ test('shared owners approve a migration once each, and an audit sees no edit', a
   expect(audit.out).toContain('VERIFIED');
 });
 
-test('a program that strands rows is refused by deploy, and gets a warning from configure', async () => {
+test('a program that strands rows is refused by deploy and by configure, unless that is unchecked', async () => {
   const text = "{ from: 'customers', into: 'accounts' }";
   const refused = await table('deploy bank --program before.wasm --json', 2);
   expect(refused.document.errors).toMatchObject([
     { code: 'TABLE_DEPLOY_REFUSED', message: expect.stringContaining(text), mayBeApplied: false },
   ]);
-  expect((await table('configure bank --program before.wasm', 5)).err).toContain(text);
+  expect((await table('configure bank --program before.wasm', 2)).err).toContain(text);
+  expect((await table('configure bank --program before.wasm --unchecked', 5)).err).toContain(
+    'approval 1 of 2',
+  );
+  await table('configure bank --unchecked --writers dev2', 2);
+});
+
+test("a table's first definition is checked against its rows, and builds its indexes", async () => {
+  const row = (id: string, cents: unknown) =>
+    `${JSON.stringify({ key: `accounts:${id}`, value: { branch: 'north', cents } })}\n`;
+  writeFileSync(terminal.at('right.jsonl'), row('ama', 7));
+  writeFileSync(terminal.at('wrong.jsonl'), row('ama', 'seven'));
+  for (const name of ['right', 'wrong'])
+    await table(`create ${name} --program none --separator / --from ${name}.jsonl`);
+  expect((await table('configure wrong --program before.wasm', 2)).err).toContain('rejects 1 row');
+  expect((await table('configure right --program after.wasm --seal', 2)).err).toContain(
+    'Install the program first',
+  );
+  await table('configure right --program after.wasm --writers dev1');
+  expect((await table('get right customers:ama')).out).toContain('"balance":7');
+  expect((await table('status right --json')).document.data.writers).toHaveLength(1);
 });
 
 test('ids with parts are imported from a file and from an export, and a unique value is kept', async () => {

@@ -3,6 +3,7 @@
 // Method: nodes in this process with real disks, and orders that are signed without a client. The model takes
 // the sequence and the times from the ledger. test:long adds seven seats, PostgreSQL and the explorer.
 // Needs: postgres
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -28,6 +29,7 @@ import { logBytesMax } from '../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { runWords } from '../../support/cli/command-line.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { isLong, rounds } from '../../support/effort.ts';
 import { testApi } from '../../support/nodes/api.ts';
 import { all } from '../../support/nodes/client-answers.ts';
@@ -129,7 +131,7 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
     const random = stream(hash('machine', 'followers', seed));
     const { nodes, send, serve } = await startSite(count);
     // Only runtime 1 lets a value that is too deep reach the host.
-    const program = await buildTableProgram(scriptedSource, 1);
+    const program = await buildTableProgram(scriptedSource, withOldRuntime(1));
     const table = await createTableAt(nodes[0]!, 't', program, 9, { separator: '/' });
     // A follower fetches up to 16 rows at once, so it lacks most of these.
     const rows = new Map<string, unknown>(

@@ -5,10 +5,13 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
-import { buildCrypto } from '../../../programs/runtime/signatures/build.ts';
+import { buildCrypto } from '../../../programs/runtime/javascript/crypto/build.ts';
 
 const folder = process.env.CRYPTO_SOURCES;
-const committed = new URL('../../../programs/runtime/signatures/crypto.wasm', import.meta.url);
+const committed = new URL(
+  '../../../programs/runtime/javascript/crypto/crypto.wasm',
+  import.meta.url,
+);
 
 // It needs the archives of both libraries.
 test.skipIf(!folder)('with CRYPTO_SOURCES, the build gives the committed bytes', async () => {

@@ -1,11 +1,15 @@
-// Goal: the compiled encoder of runtime 2 takes plain data, writes the text of the runtime's JavaScript, and
+// Goal: the compiled encoder takes plain data, writes the text of the runtime's JavaScript, and
 // never accepts what that rejects.
 // Method: a program writes each seeded value twice. The second time it is behind a proxy, which the encoder
 // declines. The program reports the exact text, how often its own code ran, and which of the two wrote it.
 import { readFileSync } from 'node:fs';
 import { beforeAll, expect, test } from 'vitest';
 import { hasClang } from '../../../programs/build.ts';
-import { buildEncoder, encoderPath } from '../../../programs/runtime/javascript-2/encoder/build.ts';
+import {
+  buildLibrary,
+  libraryNames,
+  libraryPath,
+} from '../../../programs/runtime/javascript/native/build.ts';
 import { chance } from '../../simulation/random.ts';
 import { rounds } from '../../support/effort.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
@@ -182,7 +186,7 @@ test('a step also uses the compiled encoder', async () => {
   );
 });
 
-test('encoder.wasm is built from its source', async (context) => {
+test.for(libraryNames)('%s.wasm is built from its source', (name, context) => {
   if (!hasClang()) context.skip('clang is missing');
-  expect(readFileSync(encoderPath).equals(await buildEncoder())).toBe(true);
+  expect(readFileSync(libraryPath(name)).equals(buildLibrary(name))).toBe(true);
 });

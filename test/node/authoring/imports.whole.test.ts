@@ -1,12 +1,12 @@
 // Goal: a program's id and its staleness follow the content of what it imports, and not where that lies.
-// Method: one project in the layouts of several package managers, with runtime 1 as the control; the build
+// Method: one project in the layouts of several package managers, with the plain bundle as the control; the build
 // and test commands after changes to imports; packages that are slow to start.
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
 import { buildProgram } from '../../../node/authoring/build.ts';
 import { builtModule } from '../../../node/authoring/build-stamp.ts';
-import { bundle } from '../../../node/authoring/javascript/bundle.ts';
+import { bundle, plainBundle } from '../../../node/authoring/javascript/bundle.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { programBuild, programNew, programTest } from '../../../node/cli/program/program.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
@@ -34,14 +34,13 @@ function write(root: string, folders: Record<string, Files | string>): void {
     }
 }
 
-const projectOf = (source: string, runtime?: number): Files => ({
+const projectOf = (source: string): Files => ({
   'program.json': JSON.stringify({
     name: 'shop',
     version: '1',
     language: 'js',
     cut: { kind: 'lines' },
     table: true,
-    runtime,
   }),
   'source/program.js': source,
 });
@@ -90,20 +89,17 @@ const layouts = {
     'node_modules/tax': `${store}/tax@1/node_modules/tax`,
   },
 };
-const recipeAt = async (root: string, runtime: 1 | 2) => ({
-  ...(await openProject(at(root, 'shop'))).recipe,
-  runtime,
-});
+const recipeAt = async (root: string) => (await openProject(at(root, 'shop'))).recipe;
 
-test('every layout gives the same program, but not in runtime 1', async () => {
+test('every layout gives the same program', async () => {
   const built: Uint8Array[] = [];
   for (const [root, folders] of Object.entries(layouts)) {
     write(root, folders);
-    built.push(await buildProgram(await recipeAt(root, 2)));
+    built.push(await buildProgram(await recipeAt(root)));
   }
   expect(new Set(built.map((bytes) => formatCid(blobCid(bytes)))).size).toBe(1);
-  const firstScriptAt = async (root: string) => (await bundle(await recipeAt(root, 1))).code;
-  expect(await firstScriptAt('pnpm')).not.toBe(await firstScriptAt('inside'));
+  const plainScriptAt = async (root: string) => (await plainBundle(await recipeAt(root))).code;
+  expect(await plainScriptAt('pnpm')).not.toBe(await plainScriptAt('inside'));
   const table = await memoryTable(built[0]!);
   const [paid, failed] = await table.run(
     [{ cents: 100 }, null].map((message) => ({ key: 'k', message })),
@@ -117,9 +113,9 @@ test('every layout gives the same program, but not in runtime 1', async () => {
 test('two copies of a package must be equal unless their versions differ', async () => {
   const copy = 'shop/node_modules/tax/node_modules/@firm/rate';
   write('copies', { ...layouts.inside, [copy]: { ...rate, 'index.js': 'exports.percent = 7;' } });
-  await expect(bundle(await recipeAt('copies', 2))).rejects.toThrow('npm dedupe');
+  await expect(bundle(await recipeAt('copies'))).rejects.toThrow('npm dedupe');
   write('copies', { [copy]: { 'package.json': '{"version":"1.0.0"}' } });
-  expect((await bundle(await recipeAt('copies', 2))).code).toMatch(/percent=7.*percent=19/);
+  expect((await bundle(await recipeAt('copies'))).code).toMatch(/percent=7.*percent=19/);
 });
 
 test('a file runs once, whichever way it is imported', async () => {
@@ -129,34 +125,36 @@ test('a file runs once, whichever way it is imported', async () => {
   write('twice', {
     shop: { ...project, 'source/rows.js': 'once()', 'more.js': "import '../shop/source/rows.js'" },
   });
-  expect((await bundle(await recipeAt('twice', 2))).code.match(/once/g)).toHaveLength(1);
+  expect((await bundle(await recipeAt('twice'))).code.match(/once/g)).toHaveLength(1);
   write('twice', { link: 'shop/source', shop: { 'more.js': "import '../link/rows.js'" } });
-  await expect(bundle(await recipeAt('twice', 2))).rejects.toThrow('would run twice');
+  await expect(bundle(await recipeAt('twice'))).rejects.toThrow('would run twice');
 });
 
-describe.each([undefined, 2])('a build with the runtime %s', (runtime) => {
-  const root = `stale-${runtime}`;
-  const folders = {
-    ...inside,
-    shop: { ...shop, ...projectOf(shop['source/program.js']!, runtime) },
-  };
+describe('a build', () => {
+  const root = 'stale';
+  const folders = layouts.inside;
   const state = async () =>
     builtModule(await openProject(at(root, 'shop'))).then(
       () => 'fresh',
       ({ code }) => code,
     );
 
-  test('has a note on upgrading only if it names no runtime', async () => {
+  test('is the same whichever runtime its project names', async () => {
     write(root, folders);
-    const { err, exitCode } = await program(`build ${root}/shop`);
-    expect([exitCode, err.includes('add "runtime": 3')]).toEqual([0, runtime === undefined]);
+    const ids = new Set<string>();
+    for (const runtime of [1, 2, 3, undefined]) {
+      const settings = { ...JSON.parse(shop['program.json']!), runtime };
+      write(root, { shop: { 'program.json': JSON.stringify(settings) } });
+      ids.add((await program(`build ${root}/shop --json`)).document.data.cid);
+    }
+    expect([...ids]).toEqual([expect.stringMatching(/^baf/)]);
   });
 
-  test.each(['this release', '0.6'])(
-    'is stale after an import changes, with a stamp of %s',
-    async (release) => {
+  test.each(['with', 'without'])(
+    'is stale after an import changes, %s the hashes of imports in its stamp',
+    async (hashes) => {
       const stamp = at(root, 'shop/shop.wasm.stamp');
-      if (release === '0.6')
+      if (hashes === 'without')
         writeFileSync(
           stamp,
           JSON.stringify({ ...JSON.parse(readFileSync(stamp, 'utf8')), imports: undefined }),
@@ -187,24 +185,24 @@ test('a build names the package that exhausts the fuel, by its size or by its wo
   };
   write('slow', { 'node_modules/table': table });
   symlinkSync(join(packageRoot, 'node_modules/zod'), at('slow/node_modules/zod'));
-  const warningsOf = async (imports: string, runtime: number) => {
+  const warningsOf = async (imports: string) => {
     write('slow', {
       shop: projectOf(
         `${imports}; const Name = z.string(); export const transact = (text) => Name.parse(text);`,
-        runtime,
       ),
     });
     const { err, exitCode } = await program('build slow/shop');
     expect(exitCode, err).toBe(0);
     return err;
   };
-  expect(await warningsOf("import { z } from 'zod'", 1)).toMatch(
+  const large = 'export const data = new Uint8Array(1e6).fill(1)';
+  expect(await warningsOf(`import { z } from 'zod'; ${large}`)).toMatch(
     /run out of fuel.*the package zod: write/,
   );
-  expect(await warningsOf("import * as z from 'zod'; import 'table'", 2)).toContain(
+  expect(await warningsOf("import * as z from 'zod'; import 'table'")).toContain(
     'the package table',
   );
-  expect(await warningsOf("import * as z from 'zod'", 2)).not.toContain('fuel');
+  expect(await warningsOf("import * as z from 'zod'")).not.toContain('fuel');
 });
 
 test.each([

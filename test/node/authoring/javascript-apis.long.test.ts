@@ -33,7 +33,7 @@ async function build(source: string, files: Record<string, string> = {}, input?:
   const warnings: string[] = [];
   const recipe = { name: 'a', version: '1', cut: { kind: 'lines' }, language: 'js' } as const;
   const bytes = await buildProgram(
-    { ...recipe, sources: [folder], entry: 'program.js', input, runtime: 3 },
+    { ...recipe, sources: [folder], entry: 'program.js', input },
     { warn: (line) => warnings.push(line) },
   );
   const program = openProgram(bytes);

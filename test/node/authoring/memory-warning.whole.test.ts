@@ -25,7 +25,6 @@ test.each([
       name: 'roomy',
       version: '1',
       language: 'js',
-      runtime: 3,
       cut: { kind: 'lines' },
       sources: [folder],
       entry: 'program.js',

@@ -1,6 +1,7 @@
 // Goal: a program runs a signed request at most once, only on its table and until its deadline, whatever the
 // writer who submits it does.
 // Method: a built program on a table in memory. Each refused request has a valid twin that differs in one point.
+
 import { ed25519 } from '@noble/curves/ed25519.js';
 import { p256 } from '@noble/curves/nist.js';
 import { sha256 } from '@noble/hashes/sha2.js';
@@ -17,6 +18,7 @@ import {
 } from '../../../node/client/requests/request.ts';
 import { concatBytes, hex, unhex, utf8 } from '../../../protocol/bytes.ts';
 import { chance } from '../../simulation/random.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { rounds } from '../../support/effort.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
@@ -216,7 +218,7 @@ test('refuses any malformed field without an exception', async () => {
 
 test('runtime 2 and runtime 3, also under rules 7, give every request the same outcome', async () => {
   const tables = [
-    await memoryTable(await buildTableProgram(source, 2)),
+    await memoryTable(await buildTableProgram(source, withOldRuntime(2))),
     await memoryTable(program),
     await memoryTable(program, new Map(), '/', { rules: 7 }),
   ];

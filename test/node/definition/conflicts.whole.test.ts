@@ -1,6 +1,7 @@
 // Goal: the removal of expired ids and markers makes under 1% of calls depend on another call of their group.
 // Method: record the reads and writes of calls that share no row of their own. A call conflicts if an earlier
 // one of its group has written a key that it read, or a key in a range that it read. Runtime 2 is the twin.
+
 import { expect, test } from 'vitest';
 import {
   builtProgram,
@@ -10,6 +11,7 @@ import {
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { signRequest } from '../../../node/client/requests/request.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 
 const groupSize = 500;
 const input = { reply: 1, times: 0 };
@@ -17,7 +19,9 @@ const signer = testSigner('ama');
 
 /** The rows of each group expire two groups later. */
 async function conflictShare(runtime: 2 | 3, kind: string, groupCount: number): Promise<number> {
-  const { sandbox } = await builtProgram(await buildDefinition('costs.ts', runtime));
+  const { sandbox } = await builtProgram(
+    await buildDefinition('costs.ts', runtime === 2 ? { build: withOldRuntime(2) } : {}),
+  );
   const written = new Set<string>();
   let conflictCount = 0;
   const transact: typeof sandbox.executor.transact = async ({ rows, ...call }, signal) => {

@@ -9,6 +9,7 @@ import { memoryAccess } from '../../../node/authoring/memory-table/memory-access
 import { typedClient } from '../../../node/client/typed/client.ts';
 import items from '../../support/definition/items.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { itemsScene } from '../../support/definition/scene.ts';
 import type { Untyped } from '../../support/definition/untyped.ts';
 
@@ -75,7 +76,9 @@ describe.each(['client', 'program'])('a list in the %s', (place) => {
 });
 
 test('a table of runtime 2 keeps its cursors, before and after it installs runtime 3', async () => {
-  const table = await memoryTable(items, { program: await buildDefinition('items.ts', 2) });
+  const table = await memoryTable(items, {
+    program: await buildDefinition('items.ts', { build: withOldRuntime(2) }),
+  });
   await table.put(rows);
   for (const amount of [1, 2]) await table.count(amount);
   const { next: after } = await table.$rows.items.list('all', { limit: 2 });

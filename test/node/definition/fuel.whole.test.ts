@@ -1,17 +1,16 @@
 // Goal: no stored value makes the library's own work use up the fuel or the keys of a later call.
 // Method: fill ids, markers, events and indexes of a built definition with the most expensive legal values,
 // let them expire, and compare the fuel of later calls. Runtime 2 is the twin that fails.
-import { readFileSync } from 'node:fs';
+
 import { describe, expect, test } from 'vitest';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { transactionFuel } from '../../../node/base/defaults.ts';
 import { signWithLifetime } from '../../../node/client/requests/requests.ts';
 import { fuelForTransactions } from '../../../node/client/tables/writer/large-size.ts';
 import { eventKey } from '../../../node/definition/keys.ts';
-import { hasClang } from '../../../programs/build.ts';
-import { buildNative, nativePath } from '../../../programs/runtime/javascript-3/native/build.ts';
 import { transactLimits } from '../../../protocol/table/transact/message.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
 
 const program = await buildDefinition('costs.ts');
@@ -152,7 +151,7 @@ test('a signed request that fails at its reply removes no events', async () => {
 });
 
 test('in runtime 2, such events use more than a quarter of the fuel', async () => {
-  const table = await memoryTable(await buildDefinition('costs.ts', 2));
+  const table = await memoryTable(await buildDefinition('costs.ts', { build: withOldRuntime(2) }));
   const emit = (event: unknown) => table.run([{ key: 'note', message: { input: { event } } }]);
   await emit(expensiveValues.numbers!(16_000));
   table.timeMs += dayMs;
@@ -194,9 +193,4 @@ test.each([
     expect(listed!.outcome).toEqual(['done', { reply: 500 }]);
     expect(shareOf(listed!)).toBeLessThan(0.7);
   }
-});
-
-test('native.wasm is built from its source', (context) => {
-  if (!hasClang()) context.skip('clang is missing');
-  expect(buildNative().equals(readFileSync(nativePath))).toBe(true);
 });

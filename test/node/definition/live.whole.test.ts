@@ -1,5 +1,6 @@
 // Goal: watchers follow a network, whatever their node does, and a node limits its watchers.
 // Method: four validators, and clients whose `fetch` alters, replays or withholds their node's responses.
+
 import fc from 'fast-check';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import {
@@ -20,6 +21,7 @@ import { pathBytes, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { pathQuery } from '../../../protocol/table/trie/view.ts';
 import { answersOf } from '../../support/definition/answers.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import definition from '../../support/definition/watched.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
@@ -255,7 +257,9 @@ test('a new program runs a query again, although no row has changed', async () =
   const { shop } = await openPage();
   const { next, value } = answersOf(shop.deposits.watch('nowhere', onlyHints));
   expect(await value()).toBe(0);
-  await tables.configure('shop', { program: await buildDefinition('items.ts', 2) });
+  await tables.configure('shop', {
+    program: await buildDefinition('items.ts', { build: withOldRuntime(2) }),
+  });
   expect(await next()).toMatchObject({ error: { refusal: 'unknown-operation' }, isStale: false });
   await tables.configure('shop', { program });
   expect(await value()).toBe(0);

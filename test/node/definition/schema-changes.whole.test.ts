@@ -26,7 +26,7 @@ test.each(seeds)('seed %i', async (seed) => {
     const source = `import { generatedDefinition } from './${relative(folder, generator)}';
       export default generatedDefinition(${seed}, ${version});`;
     writeFileSync(join(folder, 'program.ts'), source);
-    built.push(await builtProgram(await buildDefinition('program.ts', 3, folder)));
+    built.push(await builtProgram(await buildDefinition('program.ts', { folder })));
   }
   const fromSource = (version: number) => sourceProgram(generatedDefinition(seed, version));
   const expected = await runSchemaChanges(seed, fromSource, 300);

@@ -1,6 +1,7 @@
 // Goal: the compiled shortcuts of runtime 3 change only the fuel of a call.
 // Method: the source declines every shortcut, so compare it with the built program on seeded schemas and values.
 // Compare the compiled parser with this engine's. Runtime 2 is the twin whose fuel exceeds the limits.
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
@@ -12,6 +13,7 @@ import { mix, population } from '../../../bench/tables/tpcc/workload.ts';
 import { patternsOf } from '../../../node/definition/patterns.ts';
 import { valueText } from '../../../protocol/table/row.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import {
   sampledSchemas,
   simpleDefinition,
@@ -63,7 +65,7 @@ test.each(
     export default simpleDefinition(${seed}, '${library}');`;
   writeFileSync(join(folder, 'program.ts'), source);
   const expected = await outcomesOf(seed, library, null);
-  expect(await outcomesOf(seed, library, await buildDefinition('program.ts', 3, folder))).toEqual(
+  expect(await outcomesOf(seed, library, await buildDefinition('program.ts', { folder }))).toEqual(
     expected,
   );
   const accepted = expected.filter((one) => Object(one).ok).length / expected.length;
@@ -153,7 +155,7 @@ test('rows and messages are parsed as by JSON.parse', async () => {
 });
 
 test('a call that has run under runtime 2 is a repeat under runtime 3, whatever its input', async () => {
-  const table = await plainTable(await buildDefinition('costs.ts', 2));
+  const table = await plainTable(await buildDefinition('costs.ts', { build: withOldRuntime(2) }));
   // JavaScript puts the names up to 2^32 - 2 first, in the order of their numbers.
   const names = ['9', '10', '2147483648', '4294967294', '4294967295', '14155550100', '', 'é'];
   const name = fc.constantFrom(...names, '\uff5e', '\u{1f600}', '__proto__', 'toJSON');
@@ -177,7 +179,10 @@ test('TPC-C has the replies of runtime 2, for less than half of its fuel', async
   const scale = { warehouses: 1, items: 100, customers: 6 };
   const folder = join(import.meta.dirname, '../../../bench/tables/tpcc/source');
   const runOn = async (runtime: 2 | 3) => {
-    const program = await buildDefinition('program.ts', runtime, folder);
+    const program = await buildDefinition('program.ts', {
+      folder,
+      ...(runtime === 2 && { build: withOldRuntime(2) }),
+    });
     const table: Untyped = await memoryTable(tpcc, { program, timeMs: 1 });
     await table.becomeLoader();
     for (const [name, rowsOf] of Object.entries(population(scale))) await table[name](rowsOf());

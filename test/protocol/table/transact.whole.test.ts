@@ -26,6 +26,7 @@ import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { TrieNode } from '../../../protocol/table/trie/node.ts';
 import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { witnessOf } from '../../../protocol/table/trie/witness.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { rounds } from '../../support/effort.ts';
 import { never, openSandbox } from '../../support/execution/sandbox.ts';
 import { groupOf } from '../../support/spec/group-vectors.ts';
@@ -76,7 +77,7 @@ beforeAll(async () => {
   const sources = { scripted: scriptedSource, evaluating: evaluatingSource, placed: placedSource };
   for (const [name, source] of Object.entries({ ...sources, stepOnly })) {
     // Runtime 1 lets values through that only the host refuses.
-    const bytes = await buildTableProgram(source, 1);
+    const bytes = await buildTableProgram(source, withOldRuntime(1));
     const built = { inThread: await thread.files.write(bytes), inChild: file(bytes) };
     Object.assign(programs, { [name]: built });
   }

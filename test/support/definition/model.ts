@@ -11,14 +11,12 @@ type ItemsModel = Map<string, TestItem>;
 
 export const buildDefinition = (
   entry: string,
-  runtime: 2 | 3 = 3,
-  folder = import.meta.dirname,
+  { folder = import.meta.dirname, build = buildProgram } = {},
 ): Promise<Uint8Array> =>
-  buildProgram({
+  build({
     name: 'items',
     version: '1',
     language: 'ts',
-    runtime,
     cut: { kind: 'lines' },
     sources: [folder],
     entry,

@@ -34,7 +34,6 @@ export async function buildBank(): Promise<Uint8Array> {
       sources: [import.meta.dirname],
       entry: 'bank.ts',
       language: 'ts',
-      runtime: 3,
       isOwn: true,
       isTable: true,
     });

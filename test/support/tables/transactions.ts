@@ -6,14 +6,11 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import type { Stream } from '../../../protocol/crypto/stream.ts';
 
 /** Builds a table's program from one file of TypeScript. */
-export async function buildTableProgram(
-  source: string,
-  runtime: 1 | 2 | 3 = 3,
-): Promise<Uint8Array> {
+export async function buildTableProgram(source: string, build = buildProgram): Promise<Uint8Array> {
   const folder = mkdtempSync(join(tmpdir(), 'anwansi-transact-'));
   try {
     writeFileSync(join(folder, 'program.ts'), source);
-    return await buildProgram({
+    return await build({
       language: 'ts',
       name: 'test',
       version: '1',
@@ -21,7 +18,6 @@ export async function buildTableProgram(
       sources: [folder],
       entry: 'program.ts',
       isTable: true,
-      runtime,
     });
   } finally {
     rmSync(folder, { recursive: true });

@@ -12,9 +12,13 @@
  * The pipeline tests the laws of the program, unless Anwansi generated its `combine`. The engine has no
  * `explain`, because the general description of a failure is written for a program's author.
  */
+import { sameBytes } from '../../../../protocol/bytes.ts';
 import { isTableForm, programForm } from '../../../../protocol/input/form.ts';
+import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
+import { readBundle } from '../../../../protocol/receipt/job/bundle.ts';
 import { programInput } from '../../../engines/reader/program-input.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
+import { builtBy, claimsSameSource } from '../../../program/build-hint.ts';
 import { ClientError } from '../../../program/error.ts';
 import { filesInput } from '../../../program/input.ts';
 import { invalidOptions } from '../../../program/job-error.ts';
@@ -61,9 +65,10 @@ export async function programWork(
       ? await host.loadProgram(request.program)
       : // A copy, because the slices of a Node Buffer share its memory.
         admittedProgram(new Uint8Array(request.program));
+  const earlier = await earlierReceipts(request.since, context);
   const program = isPythonProgram(loaded)
-    ? await host.preparePython(loaded, await earlierReceipts(request.since, context))
-    : loaded;
+    ? await host.preparePython(loaded, earlier)
+    : continuedProgram(loaded, earlier, context);
   refuseTableProgram(program, 'a job');
   const work = {
     ...(await withOutputs(program, request, context)),
@@ -83,6 +88,23 @@ export async function programWork(
   if (table !== undefined) return { ...work, ...(await pagesOf(table, program, context)) };
   const { files, data } = await openInput(request, isWhole, context);
   return { ...work, input: await programInput(program.bytes, files), data };
+}
+
+/** All jobs of an incremental run need one program, but each release builds the same source to another id. */
+function continuedProgram(
+  own: Program,
+  earlier: Uint8Array | null,
+  { emit, option }: EngineContext,
+): Program {
+  const stored = earlier && readBundle(earlier).value?.program;
+  if (!stored || sameBytes(stored, own.bytes) || !claimsSameSource(stored, own.bytes)) return own;
+  emit({
+    kind: 'warning',
+    text:
+      `${option('since')} continues with the program in its file, ${formatCid(blobCid(stored))}, which says that ` +
+      `release ${builtBy(stored)} built it from the same source. To run your build, start a new file`,
+  });
+  return { ...admittedProgram(stored), name: own.name };
 }
 
 async function pagesOf(

@@ -1,6 +1,6 @@
 /** Gathers the history of a table from an untrusted node, and has it audited. */
 
-import { sameBytes } from '../../../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import type { CryptoSuite } from '../../../../protocol/crypto/suite.ts';
 import {
@@ -15,6 +15,8 @@ import {
   tableKeys,
   transitionCountMax,
 } from '../../../../protocol/ledger/tables/store.ts';
+import { formatCid } from '../../../../protocol/merkle/blob.ts';
+import type { Cid } from '../../../../protocol/merkle/cid.ts';
 import { stateProofBytesMax, stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
 import { headOfEntry, recordOfEntry } from '../../../../protocol/receipt/table/audit.ts';
 import {
@@ -31,6 +33,7 @@ import {
 import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import { featuresOf, versionAt } from '../../../../protocol/versions.ts';
 import { type CopyComparison, notCompared } from '../../../verifier/evidence.ts';
+import { otherBuildAdvice } from '../../../verifier/other-build.ts';
 import { type CommonReport, conclude } from '../../../verifier/report.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import {
@@ -40,6 +43,7 @@ import {
 } from '../../../verifier/tables/table-history.ts';
 import { earliestCurrentMs } from '../../http/catch-up.ts';
 import { nullIfCode } from '../../http/error.ts';
+import { fetchProgram } from '../../jobs/named-program.ts';
 import type { TableSession } from '../session.ts';
 import { type ChangedRows, editedRows } from './changed-rows.ts';
 import { wrongAnswer } from './read.ts';
@@ -48,6 +52,8 @@ import { wrongAnswer } from './read.ts';
 const concurrentCount = 8;
 /** Rows are looked up for this many edits, because each can take many pages. */
 const explainedEditCountMax = 8;
+/** This many programs are downloaded to read their release, because each has a megabyte or more. */
+const explainedProgramCountMax = 8;
 
 /** The options for auditing the history of a table. */
 export type TableAuditOptions = {
@@ -58,6 +64,11 @@ export type TableAuditOptions = {
    * made version `since`, or else the first program after it.
    */
   readonly programs?: readonly Uint8Array[] | undefined;
+  /**
+   * Your own build of a source that you allow. Another release builds that source to another id, so a program
+   * that is not allowed then makes the audit inconclusive, instead of refuting it.
+   */
+  readonly ownBuild?: Uint8Array | undefined;
   /** The `evidence` of an earlier audit. Only the records that it lacks are fetched. */
   readonly saved?: Uint8Array | undefined;
   /** Verifies signatures. Default: a portable implementation. */
@@ -120,10 +131,11 @@ export async function auditTable(
   // A node must not be able to choose the allowed program by hiding the record that made `since`.
   if (withheld !== null && chosen === undefined && !failsAnyway && !hasEra(start.eras, since))
     throw new TableError('AUDIT_TABLE_GAP', `the node does not provide transition ${withheld}`);
-  const comparison: CopyComparison =
+  const allowed: CopyComparison =
     options.programs === undefined
       ? notCompared
       : { status: 'same', copy: 'a program that you allowed' };
+  const others = await otherBuilds(session, audit.history, options.ownBuild);
   const complete = auditedRecords(audit.history);
   const edits = await Promise.all(
     firstEdits(audit.history).map(async (version) => {
@@ -131,11 +143,42 @@ export async function auditTable(
       return { version, changed: record ? await editedRows(session, table, record) : null };
     }),
   );
+  // The comparisons report these programs instead.
+  const findings = audit.findings.filter(
+    ({ code }) => others.size === 0 || code !== 'AUDIT_TABLE_PROGRAM',
+  );
   const report = conclude(
-    evidenceOfHistory(audit, trust, () => comparison),
+    evidenceOfHistory({ ...audit, findings }, trust, (id) => others.get(hex(id)) ?? allowed),
     trust,
   );
   return { report, edits, evidence };
+}
+
+/** For each program that is not allowed, the release with which the reader's source may build it. */
+async function otherBuilds(
+  { node, signal }: TableSession,
+  history: TableHistory,
+  ownBuild: Uint8Array | undefined,
+): Promise<ReadonlyMap<string, CopyComparison>> {
+  const others = new Map<string, CopyComparison>();
+  if (ownBuild === undefined) return others;
+  for (const { program } of [...auditedSpans(history), history.head]) {
+    if (program === null || others.has(hex(program))) continue;
+    if (history.programs.some((one) => sameBytes(one, program))) continue;
+    const isFetched = others.size < explainedProgramCountMax;
+    const ran = isFetched ? await fetchProgram(node, program as Cid, signal) : null;
+    const where = otherBuildAdvice(ownBuild, ran);
+    const reason = `your source does not build the table's program ${formatCid(program as Cid)}; ${where}`;
+    const copy = 'a new build of your source';
+    others.set(hex(program), {
+      status: 'different',
+      copy,
+      code: 'AUDIT_OTHER_BUILD',
+      reason,
+      where,
+    });
+  }
+  return others;
 }
 
 /** The versions that the first edits made. */

@@ -24,6 +24,7 @@ import type { GroupLog } from '../../../../protocol/table/encoding/orders.ts';
 import { runGroup } from '../../../../protocol/table/group.ts';
 import type { TableReply, TableRequest, TableWork } from '../../../../protocol/table/host.ts';
 import { LostSubtree } from '../../../../protocol/table/trie/view.ts';
+import { withOldRuntime } from '../../../support/definition/old-runtimes.ts';
 import { rounds, seedsUpTo } from '../../../support/effort.ts';
 import { never } from '../../../support/execution/sandbox.ts';
 import { groupOf } from '../../../support/spec/group-vectors.ts';
@@ -42,7 +43,7 @@ const evaluatingSource = `export const transact = (body, db) => new Function('db
 const programs = {} as Record<'scripted' | 'evaluating', Uint8Array>;
 beforeAll(async () => {
   programs.scripted = await buildTableProgram(scriptedSource);
-  programs.evaluating = await buildTableProgram(evaluatingSource, 1);
+  programs.evaluating = await buildTableProgram(evaluatingSource, withOldRuntime(1));
 }, 120_000);
 
 function* asking(request: TableRequest): TableWork<TableReply> {

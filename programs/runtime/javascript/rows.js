@@ -1,7 +1,7 @@
 // The `db` of a transaction: the host's rows, overlaid with the message's own writes.
-import { checkSurplus, optionsOf, taking } from '../javascript-2/arguments.js';
-import { shown } from '../javascript-2/show.js';
-import { checkedText, keyBytesMax, keyText } from '../javascript-2/values.js';
+import { checkSurplus, optionsOf, taking } from './arguments.js';
+import { shown } from './show.js';
+import { checkedText, keyBytesMax, keyText } from './values.js';
 
 const { parse, stringify } = JSON;
 /** The host's limit is higher, because the message's own deletions can hide rows. */

@@ -1,6 +1,6 @@
 // Checks a signature with the host's request if that is possible, and otherwise inside the program. Both give
 // the same verdict (spec/protocol/transactions.md Z170 to Z172).
-import { hexToBytes, verifyEd25519, verifyP256 } from 'anwansi:crypto';
+import { hexToBytes, verifyEd25519, verifyP256 } from './compiled-crypto.js';
 
 /** As in protocol/table/transact/message.ts. */
 export const requestBytesMax = 4096;

@@ -1,9 +1,9 @@
 // Checks the form and the signature of a signed request. Bytes stay in hexadecimal or in plain buffers, because
 // a byte array costs the engine more than a short hash.
-import { utf8ToBytes } from 'anwansi:crypto';
+import { utf8ToBytes } from './compiled-crypto.js';
 import { isValidSignature } from './signatures.js';
 
-// The function and the operations of ../../signatures/crypto.js.
+// The function and the operations of compiled-crypto.js.
 const compiled = globalThis[Symbol.for('anwansi:crypto')];
 const sha256 = 2;
 const toHex = 3;

@@ -1,13 +1,13 @@
 // Stands between the ABI of spec/protocol/transactions.md and the author's `transact`. Each call has a
 // fresh copy of this state.
-import { createBuiltIns } from '../javascript-2/built-ins.js';
-import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from '../javascript-2/show.js';
-import { notAJob } from '../javascript-2/step.js';
-import { checkedText, Flaw, keyText, textOf } from '../javascript-2/values.js';
+import { createBuiltIns } from './built-ins.js';
 import { cleanupOf } from './cleanup.js';
 import { databaseOf, lineOf, markerPrefix, reservedReason } from './rows.js';
-import { createMoreBuiltIns, shortcutsOf } from './shortcuts.js';
+import { shortcutsOf } from './shortcuts.js';
+import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from './show.js';
+import { notAJob } from './step.js';
 import { updatesOf } from './updates.js';
+import { checkedText, Flaw, keyText, textOf } from './values.js';
 
 const { parse, stringify } = JSON;
 /** As in protocol/table/transact/message.ts. */
@@ -244,7 +244,6 @@ function storedText(value) {
 export function withTransact(inner, read, native) {
   kit = inner;
   createBuiltIns();
-  createMoreBuiltIns();
   const shortcuts = shortcutsOf(native);
   const { db: plain, ...rows } = databaseOf(
     read,

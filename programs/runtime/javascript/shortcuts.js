@@ -21,19 +21,3 @@ export function shortcutsOf(native) {
     isId: numbered(6),
   };
 }
-
-/** Like those of `../javascript-2/built-ins.js`, these would otherwise be created again for each message. */
-export function createMoreBuiltIns() {
-  const common = [
-    [Array, 'from isArray'],
-    [Array.prototype, 'concat flatMap'],
-    [Number, 'isFinite'],
-    [Math, 'ceil round'],
-    [Map.prototype, 'keys values'],
-    [Object.getPrototypeOf(new Map().keys()), 'next'],
-    [Object.getPrototypeOf([].values()), 'next'],
-  ];
-  for (const [owner, names] of common)
-    for (const name of names.split(' ')) Reflect.get(owner, name);
-  Reflect.get(new Map().keys(), Symbol.iterator);
-}

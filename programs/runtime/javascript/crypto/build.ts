@@ -2,14 +2,14 @@
  * Builds crypto.wasm from crypto.c and the sources of libsodium and BearSSL.
  *
  * Download those with `apt-get source --download-only libsodium bearssl` on Debian 12, and run
- * `node programs/runtime/signatures/build.ts FOLDER`.
+ * `node programs/runtime/javascript/crypto/build.ts FOLDER`.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
+import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 
 /** The archives of both libraries, with their SHA-256. */
 const archives = {

@@ -1,10 +1,7 @@
-// The module `anwansi:requests`: runs a request that an end user has signed, at most once. It accepts the same
-// requests as in the earlier runtimes, and refuses the others in the same words.
+// The module `anwansi:requests`: runs a request that an end user has signed, at most once.
 // docs/reference/signed-requests.md has the format, and node/client/requests/request.ts writes it.
-import { checkSurplus, optionsOf } from '../../javascript-2/arguments.js';
+import { checkSurplus, optionsOf, taking } from '../arguments.js';
 import { authenticate } from './authenticate.js';
-
-export { isSigned } from '../../javascript-2/modules/requests.js';
 
 // As in node/client/requests/request.ts.
 const markerPrefix = 'signed-request/';
@@ -13,6 +10,8 @@ const lifetimeMsMax = 86_400_000;
 const markerKeptMs = 3_600_000;
 
 const runOnce = Symbol.for('anwansi:requests');
+
+export const isSigned = /* @__PURE__ */ taking(1, 'isSigned', (message) => message?.signed != null);
 
 function passkeysOf(options) {
   const passkeys = optionsOf('runSigned', options, ['passkeys']).passkeys ?? undefined;

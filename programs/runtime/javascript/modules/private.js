@@ -1,6 +1,7 @@
 // The module `anwansi:private`: checks the opening of a private field, after
 // spec/protocol/private-fields.md. node/verifier/tables/opening.ts is the same check for clients.
-import { bytesToHex, sha256, utf8ToBytes } from 'anwansi:crypto';
+import { taking } from '../arguments.js';
+import { bytesToHex, sha256, utf8ToBytes } from './compiled-crypto.js';
 
 // As in protocol/table/row.ts.
 const keyBytesMax = 200;
@@ -62,17 +63,17 @@ function canonical(value, depth) {
   return `{${members.map((member) => member.join(':')).join()}}`;
 }
 
-export function isPrivateField(data) {
+function isField(data) {
   if (!isRecord(data)) return false;
   const { hash, box = '', ...others } = data;
   return isHex(hash, 64) && typeof box === 'string' && Object.keys(others).length === 0;
 }
 
-export function checkOpening(place, stored, opening) {
+function isOpening(place, stored, opening) {
   const { table, key, field } = place ?? {};
   if (!isHex(table, 64) || !isName(key) || !isName(field))
     throw new TypeError('checkOpening needs the place of the field, as { table, key, field }');
-  if (!isPrivateField(stored) || !isRecord(opening)) return false;
+  if (!isField(stored) || !isRecord(opening)) return false;
   const isWellFormed = Object.keys(opening).length === 5 && isHex(opening.salt, 32);
   const namesPlace = opening.table === table && opening.key === key && opening.field === field;
   if (!isWellFormed || !namesPlace) return false;
@@ -81,3 +82,6 @@ export function checkOpening(place, stored, opening) {
   const placeText = JSON.stringify(['anwansi private 1', table, key, field]);
   return bytesToHex(sha256(utf8ToBytes(`${placeText}\n${opening.salt}\n${json}`))) === stored.hash;
 }
+
+export const isPrivateField = /* @__PURE__ */ taking(1, 'isPrivateField', isField);
+export const checkOpening = /* @__PURE__ */ taking(3, 'checkOpening', isOpening);

@@ -1,5 +1,5 @@
-// The module `anwansi:crypto`. The build links crypto.wasm into a program that imports it, and provides
-// its one function, which always takes an operation and three arguments.
+// Signatures and hashes, computed inside the program. The build links ../crypto/crypto.wasm into a program that
+// has this file, and provides its one function, which always takes an operation and three arguments.
 const compiled = globalThis[Symbol.for('anwansi:crypto')];
 
 // In the same order as in crypto.c.

@@ -2,7 +2,7 @@
  * The *shortcuts*: each does the usual case of something that the runtime or a definition also does in
  * JavaScript. It has the same result, or *declines* with `undefined`, so it changes only the fuel of a call.
  */
-#include "../../javascript-2/encoder/encoder.c"
+#include "encoder.c"
 #include "heap.h"
 #include "decode.h"
 #include "patterns.h"

@@ -3,11 +3,14 @@
 
 const common = [
   [Object, 'entries hasOwn values'],
-  [Number, 'isInteger isSafeInteger'],
-  [Math, 'floor max min'],
+  [Number, 'isInteger isSafeInteger isFinite'],
+  [Math, 'floor max min ceil round'],
   [Function.prototype, 'apply'],
-  [Array.prototype, 'every filter includes join map push slice some'],
-  [Map.prototype, 'forEach get has set'],
+  [Array.prototype, 'every filter includes join map push slice some concat flatMap'],
+  [Array, 'from isArray'],
+  [Map.prototype, 'forEach get has set keys values'],
+  [Object.getPrototypeOf(new Map().keys()), 'next'],
+  [Object.getPrototypeOf([].values()), 'next'],
   [RegExp.prototype, 'exec test'],
   [
     String.prototype,
@@ -18,4 +21,5 @@ const common = [
 export function createBuiltIns() {
   for (const [owner, names] of common)
     for (const name of names.split(' ')) Reflect.get(owner, name);
+  Reflect.get(new Map().keys(), Symbol.iterator);
 }

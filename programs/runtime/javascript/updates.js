@@ -1,8 +1,9 @@
 // The additions to counters and the appends to streams of a definition's call. They take effect when the call
 // ends: either the host applies them (protocol/table/transact/updates.ts), or `settle` does the same here by
 // reading their rows. Until then, a call behaves the same under all rules.
-import { checkedText, keyText, textOf } from '../javascript-2/values.js';
+
 import { lineOf } from './rows.js';
+import { checkedText, keyText, textOf } from './values.js';
 
 const { parse } = JSON;
 const { isInteger, isSafeInteger } = Number;

@@ -1,13 +1,15 @@
-// Goal: from runtime 2 on, no call takes effect in part, no value changes on its way into a row, and no argument
+// Goal: no call takes effect in part, no value changes on its way into a row, and no argument
 // is ignored.
 // Method: one program evaluates seeded snippets as a transaction, a signed handler or a step. Node evaluates
-// the same values for comparison. Runtime 1 is the control that must fail.
+// the same values for comparison. A program of runtime 1 is the control that must fail.
+
 import { isDeepStrictEqual } from 'node:util';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { signRequest } from '../../../node/client/requests/request.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { portableKeys } from '../../../protocol/index.ts';
 import { chance } from '../../simulation/random.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { rounds } from '../../support/effort.ts';
 import { memoryTable } from '../../support/tables/memory-table.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
@@ -28,10 +30,11 @@ export function transact(message, db, context) {
 export const step = (row, message, { round, send, refuse }) =>
   round > 1 ? message : (run(message, { put: send, refuse }) ?? null);`;
 
+const current = 3;
 const programs = new Map<number, Uint8Array>();
 beforeAll(async () => {
-  for (const runtime of [1, 2] as const)
-    programs.set(runtime, await buildTableProgram(source, runtime));
+  programs.set(1, await buildTableProgram(source, withOldRuntime(1)));
+  programs.set(current, await buildTableProgram(source));
 });
 
 const keys = portableKeys(hash('dev', 'signer'));
@@ -43,7 +46,7 @@ const signer = {
 const entries = ['transact', 'signed', 'step'] as const;
 type Entry = (typeof entries)[number];
 
-async function open(runtime = 2) {
+async function open(runtime = current) {
   const table = await memoryTable(programs.get(runtime)!);
   const evaluate = (code: string) => table.send({ key: 'k', message: code });
   const signed = (body: string) =>
@@ -119,14 +122,14 @@ describe.each(entries)('asynchronous work in %s', (entry) => {
   }
 
   test('fails without effect and says why, wherever it is', async () => {
-    const { partial, said } = await play(2, Array(rounds(120, 3)).fill(works).flat());
+    const { partial, said } = await play(current, Array(rounds(120, 3)).fill(works).flat());
     expect(partial).toEqual([]);
     expect(said.filter((text) => !text.includes('used a promise'))).toEqual([]);
   });
 
   test('takes effect in part in runtime 1, and synchronous work succeeds in the same places', async () => {
     expect((await play(1, works)).partial).toHaveLength(works.length);
-    expect((await play(2, Array(places.length).fill('credit()'))).whole).toBe(places.length);
+    expect((await play(current, Array(places.length).fill('credit()'))).whole).toBe(places.length);
   });
 });
 
@@ -247,7 +250,7 @@ describe.each(entries)('a value that is written by %s', (entry) => {
   test('comes back equal, or is refused with its field', async () => {
     expect(
       await faultsOf(
-        2,
+        current,
         Array(rounds(30, 1))
           .fill([...plain, ...others])
           .flat(),
@@ -258,7 +261,7 @@ describe.each(entries)('a value that is written by %s', (entry) => {
 });
 
 test.each([
-  [2, true],
+  [current, true],
   [1, false],
 ])(
   'in runtime %i, rows read the same before and after their commit: %s',
