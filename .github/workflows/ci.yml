@@ -19,14 +19,13 @@ jobs:
       matrix:
         # The arguments of .ci/run. Together they do what it does without arguments.
         # `package` also lints, tests and installs the Python package.
-        part: [quick, whole 1/3, whole 2/3, whole 3/3, package, share]
+        stage: [quick, slow 1/2, slow 2/2, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
       # .ci/run installs Debian 12 packages. The tests kill processes, which an init process must reap.
       image: node:20-bookworm
-      # A share may have tests that create namespaces, mounts and TUN devices.
-      options: --init ${{ matrix.part == 'share' && '--cap-add SYS_ADMIN --cap-add NET_ADMIN --cap-add SYS_NICE --device /dev/net/tun --security-opt apparmor=unconfined' || '' }}
+      options: --init
     steps:
       - uses: actions/checkout@v7
         with:
@@ -41,7 +40,9 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           apt-get -qq update
           apt-get -qq install --no-install-recommends sqlite3 zstd
-      - run: .ci/run ${{ matrix.part }}
+      - run: .ci/run ${{ matrix.stage }}
+        env:
+          CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
       - uses: actions/upload-artifact@v7
         if: always()
         with:

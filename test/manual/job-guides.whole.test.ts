@@ -1,6 +1,7 @@
 // Goal: the guides to jobs and to the library work as they are written.
 // Method: follow the pages in one folder with the weather file, on one development network.
 // sql.whole.test.ts runs the queries of the tutorial and of the SQL guide.
+// Needs: pandas
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { hasWasiC } from '../../bench/jobs/real-commands.ts';

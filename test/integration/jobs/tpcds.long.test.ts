@@ -1,5 +1,6 @@
 // Goal: all of TPC-DS gives DuckDB's rows through the command, each with a receipt that verifies.
-// Method: scale 0.1 from Parquet files, on four validators. It needs TPCH_PYTHON.
+// Method: scale 0.1 from Parquet files, on four validators.
+// Needs: tpch
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

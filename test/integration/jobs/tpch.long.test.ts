@@ -1,5 +1,6 @@
 // Goal: all of TPC-H gives DuckDB's results although one of four seats lies.
-// Method: the command, on separate processes, at scale 0.1. It needs TPCH_PYTHON.
+// Method: the command, on separate processes, at scale 0.1.
+// Needs: tpch
 
 import { someOf } from '../../support/effort.ts';
 import { tpchNumbers } from '../../support/tpch/tpch.ts';

@@ -1,6 +1,7 @@
 // Goal: the 22 queries of TPC-H, in DuckDB's wording, give DuckDB's results with receipts that verify.
 // Method: scale 0.01 on an embedded network, with size targets so small that it is partitioned like a
 // larger scale.
+// Needs: tpch
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';

@@ -1,7 +1,8 @@
 // Goal: the 99 queries of TPC-DS give DuckDB's rows in its dialect. Without a dialect, every query of TPC-DS
 // and TPC-H that differs gets a warning, and few others do.
-// Method: scale 0.01 in this process, planned as the command would. It needs TPCH_PYTHON. Only test:long
+// Method: scale 0.01 in this process, planned as the command would. Only test:long
 // runs every query.
+// Needs: tpch
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
