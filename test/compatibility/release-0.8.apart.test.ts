@@ -85,15 +85,15 @@ test('the back end continues with the installed program, and no retry runs again
 
 test('a stored module passes `verify` and the audit, and its source folder cannot tell', async () => {
   const since = `--since ${answers.splitVersion + 1}`;
-  const verdictsOn = async (job: string, table: string): Promise<unknown[]> => [
-    await verdictOf(`verify lines.receipt --program ${job} ${trust}`),
-    await audit(`${since} --program ${table}`),
-  ];
-  expect(await verdictsOn('lines.wasm', 'second.wasm')).toEqual(['verified', 'verified']);
-  expect(await verdictsOn('projects/lines', 'projects/shop')).toEqual([
-    'cannot-tell',
-    'cannot-tell',
-  ]);
+  for (const [line, module, folder] of [
+    ['verify lines.receipt', 'lines.wasm', 'projects/lines'],
+    [`table audit shop ${since} --api {api}`, 'second.wasm', 'projects/shop'],
+  ]) {
+    expect(await verdictOf(`${line} --program ${module} ${trust}`)).toBe('verified');
+    const rebuilt = dataOf(await ask(`${line} --program ${folder} ${trust}`));
+    expect(rebuilt).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_OTHER_BUILD' });
+    expect(JSON.stringify(rebuilt), 'the release to try').toMatch(/(release|Anwansi) 0\.8/);
+  }
   expect(await audit(`${since} --program first.wasm`)).toBe('refuted');
 });
 

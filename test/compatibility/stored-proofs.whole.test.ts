@@ -5,9 +5,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { earlierBuildsOf } from '../../node/authoring/load-program.ts';
 import { openAttestation, verify } from '../../node/client/index.ts';
 import { attestationCodec } from '../../protocol/attest/formats.ts';
+import type { Answers } from '../fixtures/release-0.8/answers.ts';
 import { flipped, type RecordedFile, verifyRecorded } from '../support/released/recorded-files.ts';
+import { readAnswers } from '../support/released/recording.ts';
 import { type Answer, changed, dataOf, fixtures } from '../support/released/released.ts';
 import {
   fixtureFolder,
@@ -192,6 +195,18 @@ describe('the attestations of release-0.4', () => {
     },
   );
 });
+
+test.each(['release-0.6', 'release-0.7', 'release-0.8'])(
+  'the name of each example table stands for its build in %s, and for no other example',
+  (release) => {
+    const { examples } = readAnswers<Pick<Answers, 'examples'>>(fixtureFolder(release), '');
+    for (const name of ['bank', 'certificates', 'deals', 'ledger2']) {
+      const builds = earlierBuildsOf({ name, bundled: true });
+      expect(builds, name).toContain(examples[name]);
+      expect(builds, name).not.toContain(examples.ledger);
+    }
+  },
+);
 
 test('the comparison reports a field that is gone or different, but not an additional one', () => {
   const was = { code: null, list: [{ a: 1, because: 'old' }, 2] };
