@@ -117,7 +117,7 @@ test('--since continues with its stored program, but only for the same source', 
   const addDay = async (day: number): Promise<void> => {
     mkdirSync(at('logs'), { recursive: true });
     writeFileSync(at(`logs/${day}.txt`), `a${day}\nb\n`);
-    await anwansi('data add logs logs');
+    await anwansi(day === 1 ? 'data add logs logs' : 'data update logs');
   };
   const run = (program: string, exitCode = 0) =>
     anwansi(`run ${program} --data logs --since logs.receipts`, exitCode);
