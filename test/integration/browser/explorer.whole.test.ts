@@ -309,7 +309,7 @@ describe.skipIf(chromiumPath === null)('on a closed network', () => {
   test('a node that lies gets nothing shown as verified', async () => {
     const lies = [
       [links.row(address, 'account/ama'), /\/row\?/, '"balance":2500', '"balance":9500'],
-      [links.table(address), /\/pages\/0/, '"balance":2500', '"balance":9500'],
+      [links.table(address), /\/witness/, '"balance":2500', '"balance":9500'],
       [links.version(address, 2), /\/batch/, '"amount":2500', '"amount":9500'],
       [
         links.row(address, 'account/issuer'),

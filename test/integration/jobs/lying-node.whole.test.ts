@@ -20,7 +20,6 @@ import {
   devGenesis,
   devSeatKeys,
 } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules } from '../../../protocol/versions.ts';
 import { problem } from '../../support/nodes/client-answers.ts';
 import { signPrimes } from '../../support/nodes/in-process.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
@@ -39,7 +38,8 @@ const until = (check: () => Promise<boolean>) =>
   });
 
 beforeAll(async () => {
-  const dev = devGenesis({ seats: 5, nonce, timeMs, version: defaultRules });
+  // From rules 6, chain time would catch up in one jump, and the epochs would not pass.
+  const dev = devGenesis({ seats: 5, nonce, timeMs, version: 4 });
   const keys = devSeatKeys(4);
   const genesis = { ...dev, accounts: [...dev.accounts, { key: keys.publicKey, tokens: 100n }] };
   const kept = { genesis, directory };

@@ -82,7 +82,7 @@ beforeAll(async () => {
   await Promise.all([
     tables.create('wallets', { program, separator: '/' }),
     tables.create('again', { program, separator: '/' }),
-    tables.create('plain'),
+    tables.create('plain', { tableFormat: 1 }),
   ]);
   writer = tables.writer('wallets');
   wallet = await open();

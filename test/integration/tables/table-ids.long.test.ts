@@ -1,7 +1,7 @@
 // Goal: every id is applied exactly once, and the money adds up, while everything around it fails.
 // Method: three back end processes repeat the same payments, one of them through a lying node. They and
 // the four validator processes are killed at random, and the program is replaced. The table is large
-// enough to be stored as differences, so release 0.4 must refuse the validators' directories afterward.
+// enough to be stored as differences in format 1.
 import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';

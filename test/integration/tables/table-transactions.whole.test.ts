@@ -26,6 +26,7 @@ import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
 import { runWords, type World } from '../../support/cli/command-line.ts';
+import { withOldRuntime } from '../../support/definition/old-runtimes.ts';
 import { withoutMemory } from '../../support/nodes/client-answers.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
@@ -80,7 +81,7 @@ beforeAll(async () => {
   node = { ...client, submitTransaction };
   programs = {
     // Only runtime 1 lets a value that is too deep reach the host.
-    transact: await buildTableProgram(transactSource, 1),
+    transact: await buildTableProgram(transactSource, withOldRuntime(1)),
     step: await buildTableProgram(stepSource),
     both: await buildTableProgram(transactSource + stepSource),
   };

@@ -68,7 +68,7 @@ const sharing = (options: NodeOptions): NodeOptions => ({
 
 /** No seat is late on this network, so no further ones are drawn for a group. */
 async function startSite(count: number) {
-  const seats = await seatsOf(count, { version: 6 }, 600_000);
+  const seats = await seatsOf(count, {}, 600_000);
   const { nodes, executor, scratch } = seats;
   await seats.start(range(count), sharing);
   let lastTag = 1_000n;

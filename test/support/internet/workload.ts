@@ -44,14 +44,11 @@ export type Workload = {
 };
 
 /** Creates a table with the rows a0, a1 and so on, which anybody may write. Returns its full name. */
-export async function createBank(
-  { nodes, directory }: Deployment,
-  ...flags: string[]
-): Promise<string> {
+export async function createBank({ nodes, directory }: Deployment): Promise<string> {
   const rows = Array.from({ length: bank.rows }, (_, at) => `a${at},${bank.cents}\n`);
   writeFileSync(join(directory, 'bank.csv'), `id,cents\n${rows.join('')}`);
   const words = 'table create bank --program bank --from bank.csv --key id --writers anybody';
-  await outputOf(nodes[0]!.submit(...words.split(' '), ...flags));
+  await outputOf(nodes[0]!.submit(...words.split(' ')));
   return `${hex(nodes[0]!.user.publicKey)}/bank`;
 }
 
