@@ -39,11 +39,12 @@ describe.each([2, 3] as const)('release-0.2-first with rules %i', (rules) => {
 
   test('finishes its open job, and runs its stored programs', async () => {
     await resume(`net-${rules}`);
-    // A project's folder stands for a build of the current release.
-    const withModule = ({ words, ...rest }: Answer): Answer => ({
-      ...rest,
-      words: words.map((word) => (word === 'words' ? 'words/words.wasm' : word)),
-    });
+    // Some commands name a project's folder, which now needs a build of the current release.
+    const withModule = (was: Answer): Answer => {
+      const line = was.words.join(' ');
+      const project = /(?<=^run |^machine upgrade counter |^machine create )(words|counter)/;
+      return { ...was, words: line.replace(project, '$1/$1.wasm').split(' ') };
+    };
     const [, result] = await replayAll(answers[rules].map(withModule));
     expect(dataOf(result!)).toMatchObject({ result: { text: '1270607' } });
     // 5 and 2 were added before the release, and 1 since.
@@ -61,7 +62,7 @@ describe('release-0.2-second', () => {
     const text = readFileSync(file, 'utf8');
     writeFileSync(file, text.replaceAll(JSON.parse(text).source, path('orders')));
     await run('data update orders');
-    // An unpacked store counts as a restored backup, which must take over before it can forget.
+    // An extracted store counts as a restored backup, which must take over before it can forget.
     const forget = 'collection forget plans --data-dir peer';
     expect(codeOf(await ask(forget))).toBe('COLLECTION_OTHER_STORE');
     await run(`${forget} --take-over`);

@@ -56,10 +56,8 @@ describe('release-0.2-first', () => {
     writeFileSync(join(directory, 'notes', 'a.txt'), 'ONE\ntwo\nthree\nfour\n');
     writeFileSync(join(directory, 'copy', 'a.txt'), 'one\ntwo\nthree\nFOUR\n');
     writeFileSync(join(directory, 'notes', '.a.txt.swp'), 'still synchronized\n');
-    const [here, there] = [
-      'notes --data-dir peer',
-      'copy --data-dir phone --peer peer --name notes',
-    ];
+    const here = 'notes --data-dir peer';
+    const there = 'copy --data-dir phone --peer peer --name notes';
     for (const line of [here, there, here, 'third --data-dir new --peer peer --name notes'])
       await run(`folder sync ${line}`);
     const read = (...path: string[]): string => readFileSync(join(directory, ...path), 'utf8');

@@ -106,7 +106,8 @@ describe('the closed network of release-0.4', () => {
     const apis: string[] = [];
     const addresses: string[] = [];
     for (const seat of [0, 1, 2]) {
-      const [address, apiPort] = [`/ip4/127.0.0.1/tcp/${await freePort()}`, await freePort()];
+      const address = `/ip4/127.0.0.1/tcp/${await freePort()}`;
+      const apiPort = await freePort();
       const ports = `--listen ${address} --api-port ${apiPort} --metrics-port 0 --log-level error`;
       const peers = addresses.map((peer) => `--peer ${peer}`).join(' ');
       onTestFinished((await serve(`node start --data-dir closed/${seat} ${ports} ${peers}`)).close);

@@ -90,7 +90,10 @@ describe('flags in the manual', async () => {
 
   test('exist, and belong to the command that they are shown with', () => {
     expect(flagsIn(pages.map(read).join('\n')).length).toBeGreaterThan(500);
-    expect(faultsIn(pages, unknownFlags)).toEqual([]);
+    // The changelog also names the flags that the previous release had.
+    const released = Object.keys(JSON.parse(read('test/fixtures/release-0.8/surface.json')));
+    const removed = released.flatMap(flagsIn).map((flag) => `CHANGELOG.md: ${flag}`);
+    expect(faultsIn(pages, unknownFlags).filter((fault) => !removed.includes(fault))).toEqual([]);
   });
 
   test('are reported if they are unknown, or belong to another command', () => {

@@ -1,4 +1,4 @@
-/** Unpacks a fixture of a release or of frozen rules, and runs current commands on it in this process. */
+/** Extracts a fixture of a release or of frozen rules, and runs current commands on it in this process. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, globSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -14,15 +14,13 @@ export async function surfaceOf(root: string, api: string): Promise<Surface> {
 }
 
 /** The interface without the HTTP routes, which only a running node lists. */
-export async function offlineSurfaceOf(root: string): Promise<Surface> {
+async function offlineSurfaceOf(root: string): Promise<Surface> {
   const { codeCatalogue } = await import(join(root, 'node', 'base', 'codes.ts'));
   const codes = (codeCatalogue as { code: string; exitCode: number | null }[]).map(
     ({ code, exitCode }) => [`code ${code}`, `${exitCode}`] as const,
   );
   return Object.fromEntries([...(await exportsOf(root)), ...(await commandsOf(root)), ...codes]);
 }
-
-export const isOfRoute = (name: string): boolean => /^(route|parameter|field|value) /.test(name);
 
 /** The parts of a released interface that are missing or different. Additions are allowed. */
 export function surfaceFaults(was: Surface, is: Surface): readonly string[] {
