@@ -114,7 +114,7 @@ const create = defineCommand({
     ...ownerOptions,
     tableFormat: countOption(
       'N',
-      'Storage format (default: 2). In the older format 1, the proof of a row also shows other rows.',
+      'Storage format. New tables get format 2. In format 1, the proof of a row also shows other rows.',
       1,
       2,
     ),
