@@ -66,7 +66,7 @@ export const shared = {
 
 /** Short files that take long. Vitest starts the largest files first, so these would end the run alone. */
 const slow =
-  /\/(\w+-guides|release-|rules-|attest|deletion|havoc|verify-question|query-chain|choices)[^/]*$/;
+  /\/(\w+-guides|\w+-guide|stored-|spec-check|attest|deletion|havoc|verify-question|query-chain|choices)[^/]*$/;
 
 const rank = ({ moduleId }: Pick<TestSpecification, 'moduleId'>): number =>
   slow.test(moduleId) ? 0 : 1;

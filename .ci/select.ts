@@ -5,7 +5,7 @@
  * commit, and a tenth of the others. `CI_BASE` names the base. The default is the commit at which the branch left
  * its upstream, or else the one before the last change to code.
  */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { globSync, readFileSync } from 'node:fs';
 import { dirname, join, matchesGlob } from 'node:path';
 
@@ -18,7 +18,7 @@ export const always: readonly string[] = [
   'test/node/validator/storage/power-failure',
   // Programs stay in their sandbox, and a transaction is atomic.
   'test/node/sandbox/executor/hostile-programs',
-  'test/node/authoring/runtime',
+  'test/node/authoring/{runtime,signed-requests}',
   // A write is applied once, whatever a node claims.
   'test/integration/tables/{table-ids,table-orders,request-client,certificate-lanes}',
   'test/integration/jobs/lying-node',
@@ -28,12 +28,12 @@ export const always: readonly string[] = [
   'test/node/cli/verify/verifier',
   'test/repository/boundaries',
   // The stored data of every release.
-  'test/compatibility/*',
+  'test/compatibility/{stored,release}-*',
   'test/node/engines/sql/pinned-plans',
   'test/node/verifier/python-stored',
 ];
 
-/** The code of the tests whose folder has no counterpart among the sources. */
+/** More code of the tests in a folder and below, besides the folder's counterpart among the sources. */
 const subjects: Readonly<Record<string, string>> = {
   'test/integration/browser': '{pages,node/sandbox/browser}/**',
   'test/integration/extras': '{node/{extras,client/machines,cli/machine},protocol/machine}/**',
@@ -43,10 +43,16 @@ const subjects: Readonly<Record<string, string>> = {
   'test/integration/python': 'python/**',
   'test/integration/tables':
     '{node/{{client,validator}/tables,client/deploy,cli/table,mirror},protocol/table}/**',
+  'test/node/authoring': 'programs/{runtime/javascript,templates}/**',
+  'test/node/definition': '{programs/runtime/javascript,node/client/{typed,deploy}}/**',
+  'test/node/engines/python': 'programs/runtime/python/**',
+  'test/node/engines/sql': '{node/engines,programs/runtime}/sql/**',
+  'test/node/engines/wasi': 'programs/runtime/wasi/**',
+  'test/node/validator/interfaces': 'node/validator/{storage,network}/**',
   'test/repository': '{packaging/**,package.json,package-lock.json}',
 };
 
-/** Every file has its turn within this many changes to code. */
+/** The number of commits that change code chooses one of this many shares. */
 export const turnCount = 10;
 
 export const slowTests = (): string[] =>
@@ -62,12 +68,14 @@ function hasChanged(test: string, changed: readonly string[]): boolean {
   const folder = dirname(test);
   const text = readFileSync(test, 'utf8');
   const imports = Array.from(text.matchAll(/from '(\.[^']+)'/g), ([, path]) => join(folder, path!));
-  const subject = subjects[folder] ?? `${folder.slice('test/'.length)}/**`;
+  const patterns = Object.entries(subjects)
+    .flatMap(([start, pattern]) => (test.startsWith(`${start}/`) ? pattern : []))
+    .concat(`${folder.slice('test/'.length)}/**`);
   return changed.some(
     (file) =>
       file === test ||
       imports.includes(file) ||
-      matchesGlob(file, subject) ||
+      patterns.some((pattern) => matchesGlob(file, pattern)) ||
       (file.endsWith('.md') && text.includes(file.replace(/^docs\//, ''))),
   );
 }
@@ -91,7 +99,9 @@ function defaultBase(): string {
 }
 
 if (import.meta.main) {
-  const base = process.env.CI_BASE || defaultBase();
+  // After a first push or a forced one, the workflow names a commit that the clone lacks.
+  const { CI_BASE = '' } = process.env;
+  const base = spawnSync('git', ['cat-file', '-e', CI_BASE]).status === 0 ? CI_BASE : defaultBase();
   const changed = git('diff', '--name-only', '--no-renames', base).split('\n');
   const turn = Number(git('rev-list', '--count', 'HEAD', ...code));
   const selected = selectTests(changed, turn);

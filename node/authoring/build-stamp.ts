@@ -22,6 +22,8 @@ const stampSchema = z.strictObject({
   sources: z.string(),
   imports: z.record(z.string(), z.string()).optional(),
   runtime: z.string().optional(),
+  /** The modules that other releases have built here from the same sources. */
+  earlier: z.array(z.string()).optional(),
 });
 
 /** What a module is built from. `imports` is empty if the program imports only its own sources. */
@@ -40,14 +42,31 @@ export function asidePath({ target }: Project): string {
   return `${target}.old`;
 }
 
-/** The content of a stamp file. */
-export function stampText(project: Project, module: Uint8Array, hashes: SourceHashes): string {
-  const stamp = {
-    module: sha256(module),
-    ...hashes,
-    ...(isJavaScript(project.recipe.language) && { runtime: runtimeHash() }),
-  };
+async function readStamp(project: Project): Promise<z.infer<typeof stampSchema> | undefined> {
+  const text = await readFile(stampPath(project), 'utf8').catch(() => '');
+  return stampSchema.safeParse(tryOrNull(() => JSON.parse(text))).data;
+}
+
+/** The content of the stamp file that replaces the present one. */
+export async function stampText(
+  project: Project,
+  bytes: Uint8Array,
+  hashes: SourceHashes,
+): Promise<string> {
+  const module = sha256(bytes);
+  const last = await readStamp(project);
+  const contentOf = ({ sources, imports = {} }: SourceHashes): string =>
+    [sources, ...Object.values(imports)].join();
+  const isUnchanged = last !== undefined && contentOf(last) === contentOf(hashes);
+  const earlier = new Set(isUnchanged ? [...(last.earlier ?? []), last.module] : []);
+  earlier.delete(module);
+  const own = { runtime: runtimeHash(), earlier: [...earlier] };
+  const stamp = { module, ...hashes, ...(isJavaScript(project.recipe.language) && own) };
   return `${JSON.stringify(stamp, null, 2)}\n`;
+}
+
+export async function earlierModules(project: Project): Promise<readonly string[] | undefined> {
+  return (await readStamp(project))?.earlier;
 }
 
 function sha256(bytes: Uint8Array): string {
@@ -81,8 +100,7 @@ async function staleness(project: Project): Promise<string | null> {
   const module = await readFile(project.target);
   if (isJavaScript(project.recipe.language) && releaseOf(module) !== release)
     return `it was built by release ${builtBy(module)}, and this is ${release}`;
-  const text = await readFile(stampPath(project), 'utf8').catch(() => '');
-  const stamp = stampSchema.safeParse(tryOrNull(() => JSON.parse(text))).data;
+  const stamp = await readStamp(project);
   if (stamp !== undefined && stamp.module === sha256(module)) {
     if (stamp.sources !== (await sourcesHash(project)))
       return `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;

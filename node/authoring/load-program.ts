@@ -51,7 +51,14 @@ export async function loadProgram(
   }
   if (!file.endsWith('.wasm') && !isModule(bytes)) await refuseSource(program, file);
   const parts = admittedParts(bytes, (detail) => rejected(program, detail));
-  return { name, bundled: file === bundledProgram(name), ...parts };
+  const earlierModules = await earlierModulesIn(resolvePath(program));
+  return { name, bundled: file === bundledProgram(name), ...parts, earlierModules };
+}
+
+async function earlierModulesIn(path: string): Promise<Program['earlierModules']> {
+  if (!(await isFile(join(path, projectFile)))) return undefined;
+  const { openProject } = await import('./project.ts');
+  return (await import('./build-stamp.ts')).earlierModules(await openProject(path));
 }
 
 async function loadPython(program: string, file: string, options: BuildOptions): Promise<Program> {

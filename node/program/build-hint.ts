@@ -1,6 +1,6 @@
 /**
  * What a JavaScript program says about its build. Each release links its own runtime, so one source has another id
- * in each release. Anybody can write any hint, so a hint never decides a verifier's verdict.
+ * in each release. Anybody can write any hint, so a hint only chooses the advice that a user gets.
  */
 import { unlessThrown } from '../../protocol/errors.ts';
 import { programForm } from '../../protocol/input/form.ts';
@@ -19,6 +19,7 @@ export type OwnSource = {
 const hintSection = 'anwansi.build';
 const hintPattern = /^(\d[\w.+-]{0,31}) ([\da-f]{64})((?: \d{1,9}-\d{1,9}){0,64})$/;
 const rangeCountMax = 64;
+const edgeLength = 24;
 
 /** It recorded no hint, and builds the programs of all earlier releases to their own ids. */
 export const unhintedRelease = '0.8';
@@ -31,7 +32,7 @@ export function packBuildHint(program: Uint8Array, release: string, own: OwnSour
 function hintOf(program: Uint8Array): (OwnSource & { readonly release: string }) | null {
   const [, release, hash, list] = hintPattern.exec(sectionText(program, hintSection) ?? '') ?? [];
   if (release === undefined) return null;
-  const ranges = Array.from(list!.matchAll(/(\d+)-(\d+)/g), ([, a, b]) => [+a!, +b!] as const);
+  const ranges = Array.from(list!.matchAll(/ (\d+)-(\d+)/g), ([, a, b]) => [+a!, +b!] as const);
   return { release, hash: hash!, ranges };
 }
 
@@ -55,5 +56,11 @@ export function claimsSameSource(program: Uint8Array, ownBuild: Uint8Array): boo
   if (claimed !== null) return claimed.hash === own.hash;
   const [script, ownScript] = [sourceOf(program), sourceOf(ownBuild)];
   if (!script?.isWhole || !ownScript?.isWhole || own.ranges.length === 0) return false;
-  return own.ranges.every((range) => script.text.includes(ownScript.text.slice(...range)));
+  // The text around each range must match too, or a statement could have been deleted at its edge.
+  const padded = (text: string): string => `\0${text}\0`;
+  return own.ranges.every(([start, end]) =>
+    padded(script.text).includes(
+      padded(ownScript.text).slice(Math.max(0, start - edgeLength), end + edgeLength),
+    ),
+  );
 }

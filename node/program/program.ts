@@ -24,6 +24,8 @@ export type SandboxedProgram = {
     readonly bytes: Uint8Array;
     readonly exports: ProgramExports;
     readonly manifest: Manifest;
+    /** For a project: the SHA-256, in hexadecimal, of its earlier builds of the same sources. */
+    readonly earlierModules?: readonly string[] | undefined;
     /** Set only if the program needs rewriter 2. Creates the error for where only rewriter 1 exists. */
     readonly firstRefusal?: ((advice: string) => Error) | undefined;
   };

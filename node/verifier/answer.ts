@@ -29,7 +29,7 @@ import {
   type ProvedOutcome,
   type ReportFinding,
   reportFinding,
-  type SignedPart,
+  type SignedPiece,
 } from './evidence.ts';
 import { compareProgramCopy, programDependency } from './jobs/program.ts';
 import type { VerifyRequest } from './request.ts';
@@ -51,7 +51,7 @@ export async function answerEvidence(
   const { trust, host } = request;
   const read = readAnswer(bytes);
   const findings = [reportFinding('file', read)];
-  const parts: SignedPart[] = [];
+  const parts: SignedPiece[] = [];
   const file = read.value;
   if (file === null) return unproved(findings, parts);
   const entries: EpochEntry[] = [];
@@ -97,7 +97,7 @@ export async function answerEvidence(
 
 function unproved(
   findings: readonly ReportFinding[],
-  parts: readonly SignedPart[],
+  parts: readonly SignedPiece[],
 ): FileEvidence<AnswerFields> {
   const fields = { kind: 'answer-proof', proved: null } as const;
   return { fields, title: '', findings, parts, bounds: [], question: [], outcome: null };

@@ -9,13 +9,13 @@ import { forkCaveat, type StateTerms, termsSentence } from '../../protocol/recei
 import { planFor, votesNeeded } from '../../protocol/sampling/plan.ts';
 import { counted } from '../base/text.ts';
 import { chainBound } from './bounds.ts';
-import type { ErrorBound, SignedPart } from './evidence.ts';
+import type { ErrorBound, SignedPiece } from './evidence.ts';
 import { sentence } from './text.ts';
 
 /** @param history - That of the file's latest part. */
 export function confidenceSentences(
   bound: ErrorBound,
-  history: SignedPart['history'],
+  history: SignedPiece['history'],
 ): readonly string[] {
   switch (bound.kind) {
     case 'job':
@@ -36,7 +36,7 @@ export function confidenceSentences(
 }
 
 /** Every size that the network has had. */
-function seatCountsOf({ genesis, handovers = [] }: SignedPart['history']): readonly number[] {
+function seatCountsOf({ genesis, handovers = [] }: SignedPiece['history']): readonly number[] {
   const sets = seatSetsOf(genesisCodec.decode(genesis).seats, handovers);
   return [...new Set(sets.map(({ seats }) => seats.length))];
 }

@@ -26,7 +26,7 @@ export type AccountInRole = {
 };
 
 /** A receipt or state proof inside a file, with the quorum that signed it. */
-export type SignedPart = {
+export type SignedPiece = {
   /** What messages call it. */
   readonly name: string;
   /** Equal for two parts that say something about the same thing. */
@@ -107,7 +107,7 @@ export type FileEvidence<Fields extends KindFields> = {
   /** What the file claims to be about, such as `job 1a2b…`; empty if it cannot be read. */
   readonly title: string;
   readonly findings: readonly ReportFinding[];
-  readonly parts: readonly SignedPart[];
+  readonly parts: readonly SignedPiece[];
   readonly bounds: readonly ErrorBound[];
   /** What was asked. It is shown unless the file is refuted. */
   readonly question: readonly (Fact | Dependency)[];

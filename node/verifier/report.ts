@@ -34,7 +34,7 @@ import {
   type KindFields,
   type ReportFinding,
   reportFinding,
-  type SignedPart,
+  type SignedPiece,
 } from './evidence.ts';
 import type { ProofExplanation } from './explain/explain.ts';
 import { withEscapedWords } from './look-alikes.ts';
@@ -77,7 +77,7 @@ export type CommonReport = {
   /** Who computed or signed it; null unless it is verified with a trust file that has names. */
   readonly validators: VouchingValidators | null;
   /** The part with the latest epoch, for `renewTrust`; null unless verified. */
-  readonly history: SignedPart['history'] | null;
+  readonly history: SignedPiece['history'] | null;
   /** The hashes and signatures that were checked. Only `verify --explain` and the pages ask for it. */
   readonly explanation?: ProofExplanation;
 };
@@ -157,13 +157,13 @@ function isDependency(row: Fact | Dependency): row is Dependency {
   return 'role' in row;
 }
 
-function latestPart(parts: readonly SignedPart[]): SignedPart {
+function latestPart(parts: readonly SignedPiece[]): SignedPiece {
   return parts.reduce((latest, part) =>
     part.history.final.epoch > latest.history.final.epoch ? part : latest,
   );
 }
 
-function partFindings(parts: readonly SignedPart[]): readonly ReportFinding[] {
+function partFindings(parts: readonly SignedPiece[]): readonly ReportFinding[] {
   if (parts.length === 0) return [];
   const latest = latestPart(parts);
   const succession = renewalOf(latest.history);

@@ -7,7 +7,7 @@ import {
   type StateAudit,
 } from '../../protocol/receipt/state/audit.ts';
 import { oneLine } from '../base/text.ts';
-import type { Dependency, FileEvidence, ProvedOutcome, SignedPart } from './evidence.ts';
+import type { Dependency, FileEvidence, ProvedOutcome, SignedPiece } from './evidence.ts';
 import { auditSettings, type VerifyRequest } from './request.ts';
 import { entryWords } from './state-entry.ts';
 import { dateText } from './text.ts';
@@ -39,7 +39,7 @@ export function stateEvidence(
 }
 
 /** The signed part of a state proof; none unless a quorum signed it. */
-export function stateParts(audit: StateAudit | null): readonly SignedPart[] {
+export function stateParts(audit: StateAudit | null): readonly SignedPiece[] {
   if (audit === null || audit.signers === null) return [];
   const history = audit.proof!;
   const name = `the proof of ${oneLine(formatStateKey(history.key))}`;

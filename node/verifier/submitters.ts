@@ -2,7 +2,7 @@
 import { hex } from '../../protocol/bytes.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { quotedName } from '../base/text.ts';
-import type { Fact, SignedPart } from './evidence.ts';
+import type { Fact, SignedPiece } from './evidence.ts';
 import { participation } from './validators.ts';
 
 /** An account that submitted a job or a table's batch, or that owns the table that a proof is about. */
@@ -32,7 +32,7 @@ export function accountText(key: string, trust: Trust | null): string {
 
 /** Each distinct account of the parts, with its row. Only a verified file shows who took part. */
 export function describeSubmitters(
-  parts: readonly SignedPart[],
+  parts: readonly SignedPiece[],
   trust: Trust | null,
   isVerified: boolean,
 ): readonly { readonly submitter: ProvedSubmitter; readonly fact: Fact }[] {

@@ -4,7 +4,7 @@ import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { seatSetsOf } from '../../protocol/receipt/handover.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { quotedName, validatorText } from '../base/text.ts';
-import type { Fact, SignedPart } from './evidence.ts';
+import type { Fact, SignedPiece } from './evidence.ts';
 import { capitalized } from './text.ts';
 
 /** `name` is null if the trust file has none for the key. */
@@ -27,7 +27,7 @@ const shownCountMax = 12;
 
 /** The validators of a part, by seat: for a job, those that it was drawn from. */
 export function validatorsOf(
-  { history, computed }: Pick<SignedPart, 'history' | 'computed'>,
+  { history, computed }: Pick<SignedPiece, 'history' | 'computed'>,
   trust: Trust | null,
 ): readonly NamedValidator[] {
   const accepted = trust?.kind === 'checkpoint' ? trust.names : undefined;
@@ -42,7 +42,7 @@ export function validatorsOf(
 
 /** Null if the trust file has no names. The parts must be verified. */
 export function vouchingValidators(
-  parts: readonly SignedPart[],
+  parts: readonly SignedPiece[],
   trust: Trust | null,
 ): VouchingValidators | null {
   if (trust?.kind !== 'checkpoint' || !trust.names?.length) return null;
@@ -52,7 +52,7 @@ export function vouchingValidators(
 
 /** Who vouches for verified parts, and the keys of all validators that could have. */
 export function participation(
-  parts: readonly SignedPart[],
+  parts: readonly SignedPiece[],
   trust: Trust | null,
 ): Omit<VouchingValidators, 'total'> & { readonly eligible: ReadonlySet<string> } {
   const jobs = parts.filter(({ computed }) => computed !== undefined);

@@ -16,7 +16,12 @@ import {
   sentCountMax,
   sentWeightMax,
 } from './message.ts';
-import { type RecordDraft, type RecordWork, type RegionPart, regionNamesMax } from './records.ts';
+import {
+  type RecordDraft,
+  type RecordWork,
+  type RegionSummary,
+  regionNamesMax,
+} from './records.ts';
 import { entriesOf, namesIn, type Region, regionAt } from './regions.ts';
 import type { HeldEntry } from './seal.ts';
 
@@ -125,7 +130,7 @@ export function* answerComparison(
 ): RecordWork<PeerMessage> {
   mark('P32');
   const entries: HeldEntry[] = [];
-  const parts: RegionPart[] = [];
+  const parts: RegionSummary[] = [];
   const lists: { prefix: string; names: string[] }[] = [];
   let capacity = { count: sentCountMax, weight: sentWeightMax };
   for (const { prefix: asked, isList, known } of regions) {

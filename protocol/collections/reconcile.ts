@@ -18,7 +18,12 @@ import {
 } from './compare.ts';
 import { weightOf } from './entry.ts';
 import { type PeerMessage, type PeerMessageOf, sentCountMax, sentWeightMax } from './message.ts';
-import { type RecordDraft, type RecordWork, type RegionPart, regionNamesMax } from './records.ts';
+import {
+  type RecordDraft,
+  type RecordWork,
+  type RegionSummary,
+  regionNamesMax,
+} from './records.ts';
 import { entriesOf, type NameAndKey, namesIn, partOf, regionAt } from './regions.ts';
 import type { HeldEntry } from './seal.ts';
 
@@ -204,7 +209,7 @@ function* replied(
 
 function* differing(
   draft: RecordDraft,
-  parts: readonly RegionPart[],
+  parts: readonly RegionSummary[],
 ): RecordWork<DifferingRegion[]> {
   const regions: DifferingRegion[] = [];
   for (const { prefix, count, digest } of parts) {

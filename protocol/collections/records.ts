@@ -26,7 +26,7 @@ export const regionNamesMax = 32;
 export const prefixShape = text(80);
 export const partShape = struct({ prefix: prefixShape, count: countShape, digest: fixedBytes(32) });
 /** A summary of the names with a prefix. */
-export type RegionPart = ShapeOf<typeof partShape>;
+export type RegionSummary = ShapeOf<typeof partShape>;
 
 const regionShape = union({
   names: struct({

@@ -6,7 +6,7 @@ import {
   type RecordDraft,
   type RecordOf,
   type RecordWork,
-  type RegionPart,
+  type RegionSummary,
   regionNamesMax,
 } from './records.ts';
 import type { HeldEntry } from './seal.ts';
@@ -18,7 +18,7 @@ export type NameChange = { readonly name: string; readonly key: string | null };
 
 export const emptyRegion: Region = { kind: 'names', names: [] };
 
-export function partOf(prefix: string, region: Region): RegionPart {
+export function partOf(prefix: string, region: Region): RegionSummary {
   mark('P10');
   if (region.kind === 'names') {
     const names = region.names.map(({ name }) => name);
@@ -66,7 +66,7 @@ export function* updateRegion(
   prefix: string,
   changes: readonly NameChange[],
   isNew = false,
-): RecordWork<RegionPart> {
+): RecordWork<RegionSummary> {
   let region = (isNew ? null : yield* draft.get('region', prefix)) ?? emptyRegion;
   if (region.kind === 'parts') region = yield* updateParts(draft, prefix, region.parts, changes);
   else {
@@ -86,7 +86,7 @@ export function* updateRegion(
 function* updateParts(
   draft: RecordDraft,
   prefix: string,
-  before: readonly RegionPart[],
+  before: readonly RegionSummary[],
   changes: readonly NameChange[],
 ): RecordWork<Region> {
   const byDigit: Record<number, NameChange[]> = {};

@@ -63,7 +63,7 @@ export function hmacSha256(key: Uint8Array, bytes: Uint8Array): Digest {
 }
 
 /** Parts of a hash: bytes, strings, and integers below 2^53. */
-export type HashPart = Uint8Array | string | number;
+export type HashInput = Uint8Array | string | number;
 
 /** A reusable buffer for short inputs: allocating a new one costs more than hashing them. */
 const scratch = new Uint8Array(1_024);
@@ -102,7 +102,7 @@ export function domainPrefix(domain: HashDomain): Uint8Array {
  * big-endian), so that the boundaries are unambiguous; integers are 8 bytes, big-endian.
  * @see spec/protocol/crypto.md K1
  */
-export function hash(domain: HashDomain, ...parts: readonly HashPart[]): Digest {
+export function hash(domain: HashDomain, ...parts: readonly HashInput[]): Digest {
   mark('K1');
   const head = domainPrefix(domain);
   const pieces: (Uint8Array | number)[] = [];

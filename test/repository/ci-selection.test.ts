@@ -22,6 +22,7 @@ test('those files are in every turn, and each other file is in exactly one', () 
 test.each([
   ['node/definition/rows.ts', 'test/node/definition/counters.whole.test.ts'],
   ['node/client/deploy/plan.ts', 'test/integration/tables/deploy.whole.test.ts'],
+  ['programs/runtime/javascript/transact.js', 'test/node/definition/counters.whole.test.ts'],
   ['pages/explorer/app.tsx', 'test/integration/browser/explorer.whole.test.ts'],
   ['docs/guides/payments.md', 'test/manual/payments-guide.whole.test.ts'],
   ['test/support/manual/terminal.ts', 'test/manual/readme.whole.test.ts'],

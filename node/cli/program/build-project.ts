@@ -20,7 +20,7 @@ export async function buildProject(
     throw error;
   });
   await writeTarget(project.target, bytes);
-  await writeTarget(stampPath(project), Buffer.from(stampText(project, bytes, sources)));
+  await writeTarget(stampPath(project), Buffer.from(await stampText(project, bytes, sources)));
   await rm(asidePath(project), { force: true });
   return bytes;
 }

@@ -71,7 +71,7 @@ export const tableAudit = defineCommand({
         suite: rememberingSuite(nativeSuite),
       });
       // The file would list your build as the only allowed one, and so accuse the owner.
-      const isOtherBuild = report.code === 'AUDIT_OTHER_BUILD';
+      const isOtherBuild = report.findings.some(({ code }) => code === 'AUDIT_OTHER_BUILD');
       if (save !== undefined && isOtherBuild) context.output.note(`${save} was not written`);
       else if (save !== undefined) await writeWhole(save, evidence);
       const facts = [...report.facts, ...edits.map(editFact).flatMap(withEscapedWords)];

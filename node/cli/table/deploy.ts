@@ -1,5 +1,7 @@
 /** The command `table deploy`. */
 import { openProject } from '../../authoring/project.ts';
+import { admittedProgram } from '../../program/admitted.ts';
+import { tableProgram } from '../../program/kind.ts';
 import { priceLimit } from '../account/keys.ts';
 import { defineCommand } from '../frame/command.ts';
 import { buildProject } from '../program/build-project.ts';
@@ -30,7 +32,10 @@ export const tableDeploy = defineCommand({
     const { program: path = context.resolvePath('.') } = values;
     const program = path.endsWith('.wasm')
       ? (await programOf(path, context))!
-      : await buildProject(context, await openProject(path));
+      : tableProgram({
+          ...admittedProgram(await buildProject(context, await openProject(path))),
+          name: path,
+        });
     await withTables(context, values, dryRun ? 'read' : 'write', async (opened) => {
       const deployed = await deployProgram(context, opened, program, { isDryRun: dryRun });
       const summary = dryRun ? 'nothing was changed, because this is a dry run' : 'deployed';

@@ -1,6 +1,7 @@
 /** Installs a program on a table. `table deploy`, `table configure` and `dev` all go through here. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
+import { separatorOf, type TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
 import type { Cid } from '../../../protocol/merkle/cid.ts';
 import { sourceOf } from '../../../protocol/receipt/job/question.ts';
@@ -12,6 +13,7 @@ import { changesControl } from '../../client/tables/admin/owners.ts';
 import { latestHead } from '../../client/tables/read/read.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import type { TableAccess } from '../../client/typed/access.ts';
+import { separator } from '../../definition/keys.ts';
 import { builtBy, claimsSameSource, releaseOf } from '../../program/build-hint.ts';
 import {
   currentDefinitionRuntime,
@@ -58,7 +60,11 @@ export async function deployProgram(
   const { output } = context;
   const head = await latestHead(opened.session, opened.tables.address(opened.table));
   const isInstalled = head.program === null || !sameBytes(head.program, blobCid(program));
-  const first = isInstalled ? [await installStep(opened, head.program, program)] : [];
+  const { node, signal } = opened.session;
+  const replaced =
+    isInstalled && head.program ? await fetchProgram(node, head.program as Cid, signal) : null;
+  if (isInstalled && !isUnchecked) refuseMismatch(head, replaced, program);
+  const first = isInstalled ? [installStep(replaced, program)] : [];
   const announce = (more: readonly string[]): Deployed => {
     const steps = [...first, ...more];
     for (const step of steps) output.note(`plan: ${withoutControls(step)}`);
@@ -83,16 +89,30 @@ export async function deployProgram(
   });
 }
 
+const refused = (reason: string, advice?: string) =>
+  catalogued('TABLE_DEPLOY_REFUSED', `the table is unchanged, because ${reason}`, advice);
+
+/** @param replaced - The installed program; null if there is none, or if the node lacks it. */
+function refuseMismatch(head: TableHead, replaced: Uint8Array | null, program: Uint8Array): void {
+  const suitsDefinitions = separatorOf(head) === separator;
+  if (isDefinitionProgram(program)) {
+    if (suitsDefinitions) return;
+    const advice = 'Create a new table with this program, and import the rows.';
+    throw refused(`a definition needs a table with the separator ${separator}`, advice);
+  }
+  const mayHaveDefinition = replaced ? isDefinitionProgram(replaced) : head.program !== null;
+  if (suitsDefinitions && mayHaveDefinition)
+    throw refused(
+      `${replaced ? 'it has' : 'the node lacks its program, which may be'} a definition, whose indexes and ids the new program would not maintain`,
+      'If you mean that, use `anwansi table configure --program PROGRAM --unchecked`.',
+    );
+}
+
 /** Contracts and audits pin a program's id, so an owner needs to know if a new release is what changes it. */
-async function installStep(
-  { session }: Opened,
-  installedId: Uint8Array | null,
-  program: Uint8Array,
-): Promise<string> {
+function installStep(installed: Uint8Array | null, program: Uint8Array): string {
   const step = `install the program ${formatCid(blobCid(program))}`;
-  if (installedId === null || releaseOf(program) === null) return step;
-  const installed = await fetchProgram(session.node, installedId as Cid, session.signal);
-  if (installed === null || sourceOf(installed) === null) return step;
+  if (installed === null || sourceOf(installed) === null || releaseOf(program) === null)
+    return step;
   const isSameSource = claimsSameSource(installed, program);
   if (!isSameSource && releaseOf(installed) === releaseOf(program)) return step;
   const what = isSameSource ? 'only the runtime changes' : 'this also changes the runtime';
@@ -125,15 +145,10 @@ function refuseDangers(
   { dangers, needsRepairs }: PreparedDeployment,
   settings: InstallOptions['settings'] = {},
 ): void {
-  if (dangers.length > 0)
-    throw catalogued(
-      'TABLE_DEPLOY_REFUSED',
-      `the table is unchanged, because ${dangers.map(withoutControls).join('\nAlso, ')}`,
-    );
+  if (dangers.length > 0) throw refused(dangers.map(withoutControls).join('\nAlso, '));
   if (needsRepairs && changesControl(settings))
-    throw catalogued(
-      'TABLE_DEPLOY_REFUSED',
-      'the table is unchanged, because its rows must be migrated, which its new control may not allow',
+    throw refused(
+      'its rows must be migrated, which its new control may not allow',
       'Install the program first, and then change the owners or seal the table.',
     );
 }
@@ -145,9 +160,8 @@ async function withPlan<T>(
   use: (prepared: PreparedDeployment, access: TableAccess) => Promise<T>,
 ): Promise<T> {
   if (definitionRuntime(program) < currentDefinitionRuntime)
-    throw catalogued(
-      'TABLE_DEPLOY_REFUSED',
-      'the table is unchanged, because this build of the definition is too old to check the rows',
+    throw refused(
+      'this build of the definition is too old to check the rows',
       'Build its source again.',
     );
   // Loaded on demand, so that help is fast.

@@ -2,7 +2,7 @@
 import { hex } from '../../../protocol/bytes.ts';
 import type { Audit, JobFailure } from '../../../protocol/receipt/job/audit.ts';
 import type { SqlResult } from '../../engines/sql/result.ts';
-import type { SignedPart } from '../evidence.ts';
+import type { SignedPiece } from '../evidence.ts';
 import { idText } from '../tables/table-facts.ts';
 import type { SideFileEvidence } from '../tables/table-input.ts';
 
@@ -41,7 +41,7 @@ export type CommonJobFields = {
   readonly proved: ProvedResult | null;
 };
 
-export function jobParts(audit: Audit): readonly SignedPart[] {
+export function jobParts(audit: Audit): readonly SignedPiece[] {
   const { job, jobId, signers, receipt, record, lanes } = audit;
   if (signers === null) return [];
   const name = jobId === null ? 'a job' : `job ${hex(jobId)}`;

@@ -19,7 +19,7 @@ import {
   type ErrorBound,
   type ReportFinding,
   reportFinding,
-  type SignedPart,
+  type SignedPiece,
 } from '../evidence.ts';
 import type { VerifyRequest } from '../request.ts';
 import { stateParts } from '../state.ts';
@@ -52,7 +52,7 @@ export type SideFileEvidence = {
   readonly findings: readonly ReportFinding[];
   /** Empty unless every version is proved. The parts and bounds are in the same order. */
   readonly tables: readonly NetworkTable[];
-  readonly parts: readonly SignedPart[];
+  readonly parts: readonly SignedPiece[];
   readonly bounds: readonly ErrorBound[];
   readonly cautions: readonly string[];
 };
@@ -79,7 +79,7 @@ export async function sideFileEvidence(
     return refused(fails('TABLE_PROOF_MALFORMED', 'the .table file is truncated or damaged'));
   const versions: SavedVersion[] = [];
   const owners: string[] = [];
-  const parts: SignedPart[] = [];
+  const parts: SignedPiece[] = [];
   const bounds: ErrorBound[] = [];
   for (const { proof, list } of saved) {
     const { proved, code, findings, state } = auditVersion(proof, request);

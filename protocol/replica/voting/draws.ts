@@ -14,7 +14,7 @@ import { signatureBytes } from '../../params.ts';
 import { dutyKey } from '../duty.ts';
 import { seatIndex } from '../epoch.ts';
 import type { ReplicaState } from '../state.ts';
-import type { OwnPart, Voting } from './state.ts';
+import type { OwnRole, Voting } from './state.ts';
 
 /** A seat looks for a blob for this long, unless its task has more time or a short life. */
 const fetchMs = { usual: 10_000, max: 120_000 };
@@ -85,7 +85,7 @@ function ownPartOf(
     record,
     task,
   }: { readonly chain: ChainState; readonly record: JobRecord; readonly task: TableTask },
-): OwnPart | null {
+): OwnRole | null {
   const seat = seatIndex(seats, keys);
   if (seat === null || keys === null) return null;
   const { job, lane, lanes, order, perLane, commitWindowMs } = rules;

@@ -21,7 +21,7 @@ import { waitViews } from '../statement-routing.ts';
 import { chainAt } from '../tree.ts';
 import { canClose } from './offer.ts';
 import { waitMsMin } from './start.ts';
-import type { OwnPart, Voting } from './state.ts';
+import type { OwnRole, Voting } from './state.ts';
 
 /** This many voters send a certificate without waiting, so that one faulty voter delays nothing. */
 const promptVoterCount = 2;
@@ -40,7 +40,7 @@ function signed<Message extends LaneMessage>(
 export function castVote(
   state: ReplicaState,
   voting: Voting,
-  own: OwnPart,
+  own: OwnRole,
   answer: VoteAnswer,
 ): void {
   const { signature } = signed(state, laneVote(voting.rules, voting.draw, own.duty.seat, answer));
@@ -51,7 +51,7 @@ export function castVote(
 function recipients(
   state: ReplicaState,
   voting: Voting,
-  own: OwnPart,
+  own: OwnRole,
   message: LaneMessage,
 ): number[] | null {
   const { rules, seats } = voting;
@@ -71,7 +71,7 @@ function recipients(
 /** @param to - Null for gossip. */
 function send(
   state: ReplicaState,
-  own: OwnPart,
+  own: OwnRole,
   message: SignedOf<LaneMessage>,
   to: readonly number[] | null,
 ): void {
@@ -97,7 +97,7 @@ export function relayMs({ rules }: ReplicaState): number {
 export function sendVoteOrCertificate(
   state: ReplicaState,
   voting: Voting,
-  own: OwnPart,
+  own: OwnRole,
   isNew: boolean,
 ): SignedOf<LaneCertificate> | null {
   const { rules, draw, votes } = voting;
@@ -130,7 +130,7 @@ export function sendVoteOrCertificate(
 
 function certificateOf(
   { rules, draw }: Voting,
-  { duty }: OwnPart,
+  { duty }: OwnRole,
   result: CertifiedResult,
 ): LaneCertificate {
   return {
@@ -152,7 +152,7 @@ function certificateOf(
 export function passOn(
   state: ReplicaState,
   voting: Voting,
-  own: OwnPart,
+  own: OwnRole,
   known: SignedOf<LaneCertificate>,
 ): void {
   if (own.at.send === null || state.now < own.at.send) return;

@@ -7,7 +7,7 @@ import { isDisconnected } from '../connections.ts';
 import { dutyKey } from '../duty.ts';
 import type { Duty } from '../effect.ts';
 import type { ReplicaState } from '../state.ts';
-import type { OwnPart, Voting } from './state.ts';
+import type { OwnRole, Voting } from './state.ts';
 
 /** After the first vote, the other seats get at least this many milliseconds. */
 export const waitMsMin = 40;
@@ -35,7 +35,7 @@ export function noteStrikes(
 function hopefulSeats(
   state: ReplicaState,
   { votes, seats }: Voting,
-  own: OwnPart,
+  own: OwnRole,
 ): (seat: number) => boolean {
   const isDoubted = (seat: number): boolean => {
     const key = hex(seats[seat]!.publicKey);
@@ -70,7 +70,7 @@ function wantedSeats(
 function extend(
   { now, votings }: ReplicaState,
   voting: Voting,
-  own: OwnPart,
+  own: OwnRole,
   wanted: readonly number[],
 ): void {
   const { at } = own;
@@ -99,12 +99,12 @@ function extend(
 }
 
 /** Whether more seats can still be asked for. */
-export function canExtend({ rules, certificate }: Voting, { extra }: OwnPart): boolean {
+export function canExtend({ rules, certificate }: Voting, { extra }: OwnRole): boolean {
   return certificate === null && extra < rules.seats;
 }
 
 /** Whether other work of our seat goes first. @see spec/protocol/voting.md VT5, VT6 */
-function isOccupied({ votings }: ReplicaState, { table, rules }: Voting, own: OwnPart): boolean {
+function isOccupied({ votings }: ReplicaState, { table, rules }: Voting, own: OwnRole): boolean {
   if (own.extra === 0 && votings.stragglers.has(hex(table))) return true;
   if (own.place < rules.perLane || rules.lanes === 1) return false;
   mark('VT5');
@@ -141,7 +141,7 @@ function canHelp(state: ReplicaState, part: Voting): boolean {
 }
 
 /** Tells the execution of a group which lanes of parts to wait for. */
-function dutyOf(state: ReplicaState, voting: Voting, { duty }: OwnPart): Duty {
+function dutyOf(state: ReplicaState, voting: Voting, { duty }: OwnRole): Duty {
   if (duty.lane > 0) return duty;
   const awaitedLanes = Array.from({ length: duty.lanes }, (_, lane) => lane).filter((lane) => {
     const part = laneOf(state, voting, lane);
@@ -151,7 +151,7 @@ function dutyOf(state: ReplicaState, voting: Voting, { duty }: OwnPart): Duty {
 }
 
 /** Starts our execution of a lane without a certificate, if it is needed. @see spec/protocol/voting.md VT2 */
-export function considerStart(state: ReplicaState, voting: Voting, own: OwnPart): void {
+export function considerStart(state: ReplicaState, voting: Voting, own: OwnRole): void {
   const isHopeful = hopefulSeats(state, voting, own);
   if (canExtend(voting, own)) extend(state, voting, own, wantedSeats(voting, isHopeful, own.extra));
   const isRestart = own.at.restart !== null && state.now >= own.at.restart;

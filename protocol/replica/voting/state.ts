@@ -29,11 +29,11 @@ export type Voting = {
   readonly refused: Set<number>;
   certificate: SignedOf<LaneCertificate> | null;
   /** Null if we have no seat in the lane. */
-  readonly own: OwnPart | null;
+  readonly own: OwnRole | null;
 };
 
 /** What our seat does in a lane. */
-export type OwnPart = {
+export type OwnRole = {
   readonly duty: Duty;
   /** Our index in the lane's order. */
   readonly place: number;

@@ -84,6 +84,10 @@ test("a table's first definition is checked against its rows, and builds its ind
   await table('configure right --program after.wasm --writers dev1');
   expect((await table('get right customers:ama')).out).toContain('"balance":7');
   expect((await table('status right --json')).document.data.writers).toHaveLength(1);
+  expect((await table('configure right --program ledger2', 2)).err).toContain('has a definition');
+  await table('configure right --program ledger2 --unchecked');
+  await table('create flat --program none');
+  expect((await table('configure flat --program after.wasm', 2)).err).toContain('the separator /');
 });
 
 test('ids with parts are imported from a file and from an export, and a unique value is kept', async () => {

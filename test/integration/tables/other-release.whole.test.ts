@@ -1,7 +1,9 @@
 // Goal: each release builds a source to another id, and nothing mistakes that for fraud or for the same build.
 // Method: release 0.8 builds a table's program and a job. The commands then get the same source folders.
+import { hash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { sourceHashes } from '../../../node/authoring/build-stamp.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { release } from '../../../node/base/release.ts';
 import { commandsFor } from '../../../node/cli/commands.ts';
@@ -49,6 +51,13 @@ beforeAll(async () => {
     projectOf08('lines', lines(1), { input: { kind: 'lines' } }),
   ]);
 });
+
+/** The stamp that release 0.8 would have left: it hashes the sources in the same way. */
+async function stampOf08(name: string): Promise<void> {
+  const module = hash('sha256', bytesOf(`${name}-0.8.wasm`));
+  const hashes = await sourceHashes(await openProject(at(name)));
+  writeFileSync(at(`${name}/${name}.wasm.stamp`), JSON.stringify({ module, ...hashes }));
+}
 
 test('a folder that another release built is out of date', async () => {
   expect(await anwansi('table create count', 3)).toContain('built by release 0.8 or earlier');
@@ -104,6 +113,21 @@ test('a plan says whether only the runtime changes', async () => {
   expect([claimsSameSource(later, own), claimsSameSource(later, edited)]).toEqual([true, false]);
 });
 
+test('a deleted first statement is a change of the source', async () => {
+  await projectOf08('first', `globalThis.K = 9;\n${counter(1)}`, { table: true });
+  const claims = async (): Promise<boolean> => {
+    await anwansi('program build first');
+    return claimsSameSource(bytesOf('first-0.8.wasm'), bytesOf('first/first.wasm'));
+  };
+  expect(await claims()).toBe(true);
+  writeFileSync(at('first/source/program.js'), counter(1));
+  expect(await claims()).toBe(false);
+});
+
+test("a job's program is not deployed", async () => {
+  expect(await anwansi('table deploy count --program lines', 2)).toContain('PROGRAM_KIND');
+});
+
 test('owners whose builds differ are told to use one release', async () => {
   await anwansi('table create shared --program none --owners dev0 dev1 --threshold 2');
   const configure = 'table configure dev0/shared --program';
@@ -113,7 +137,7 @@ test('owners whose builds differ are told to use one release', async () => {
   await anwansi(`${configure} count --account dev1`);
 });
 
-test('--since continues with its stored program, but only for the same source', async () => {
+test('--since continues with its stored program, but only if the project has built it', async () => {
   const addDay = async (day: number): Promise<void> => {
     mkdirSync(at('logs'), { recursive: true });
     writeFileSync(at(`logs/${day}.txt`), `a${day}\nb\n`);
@@ -125,6 +149,10 @@ test('--since continues with its stored program, but only for the same source', 
   expect(await run('lines-0.8.wasm')).toMatch(/^2\n/);
   await addDay(2);
   await anwansi('program build lines');
+  expect(await run('lines', 2)).toMatch(/SINCE_OTHER_JOB.*no record of that build/);
+  await stampOf08('lines');
+  for (const _ of [1, 2]) await anwansi('program build lines');
+  expect(await run('lines/lines.wasm', 2)).toContain('SINCE_OTHER_JOB');
   expect(await run('lines')).toMatch(/^4\n.*continues with the program in its file/s);
   expect(await anwansi('verify logs.receipts --program lines', 5)).toContain('try release 0.8');
   writeFileSync(at('lines/source/program.js'), lines(2));

@@ -72,6 +72,14 @@ test('a row proof of a new table shows no other row, unlike one of format 1', as
   expect(await showsNeighbor('two')).toBe(false);
 });
 
+test('a node that claims earlier rules cannot get a new table into format 1', async () => {
+  const status = async () => ({ ...(await node.status()), rules: 5 });
+  const misled = await openTables({ node: { ...node, status } });
+  await expect(misled.create('misled', { rows })).rejects.toMatchObject({
+    code: 'TABLE_FORMAT_UNSUPPORTED',
+  });
+});
+
 test('an import in several batches is sorted by path', async () => {
   const given = ['a/4', 'a/2', 'a/3', 'a/1'].map((key) => ({ key, value: 1 }));
   const created = await tables.create('sorted', { rows: given, separator: '/', batchBytes: 20 });

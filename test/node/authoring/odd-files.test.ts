@@ -31,7 +31,7 @@ beforeEach(() => {
 
 const stamped = async (): Promise<string> => {
   const opened = await openProject(folder);
-  writeFileSync(stampPath(opened), stampText(opened, module, await sourceHashes(opened)));
+  writeFileSync(stampPath(opened), await stampText(opened, module, await sourceHashes(opened)));
   return builtModule(opened);
 };
 const now = async () => builtModule(await openProject(folder));

@@ -179,7 +179,7 @@ describe('a module that is older than its sources', () => {
     project(name, bytes, files);
     const folder = join(directory, name);
     const opened = await openProject(folder);
-    writeFileSync(stampPath(opened), stampText(opened, bytes, await sourceHashes(opened)));
+    writeFileSync(stampPath(opened), await stampText(opened, bytes, await sourceHashes(opened)));
     return { opened, source: join(folder, 'source', 'program.ts') };
   }
   const stale = async (name: string): Promise<string | null> => {

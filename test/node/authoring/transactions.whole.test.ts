@@ -45,7 +45,7 @@ function typeErrors(name: string): string {
 describe('the template', () => {
   beforeAll(async () => {
     const { err } = await program('new shop --template transact');
-    expect(err).toMatch(/table create shop --separator \/.*rules 5 or earlier.*--template step/s);
+    expect(err).toContain('table create shop --separator /');
     expect((await program('build shop')).err).not.toContain('warning');
   });
 

@@ -4,18 +4,21 @@ import { expect, onTestFinished, test } from 'vitest';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { openTable, openTables } from '../../../node/client/index.ts';
 import { tableEndpoints } from '../../../node/client/tables/endpoints.ts';
-import { startNetwork } from '../../../node/embedded/embedded.ts';
+import { localNode } from '../../../node/embedded/local-node.ts';
 import { unhex } from '../../../protocol/bytes.ts';
 import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
 import stock from '../../support/definition/stock.ts';
+import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 const program = await buildDefinition('stock.ts');
 
 test.each([6, 7])('rules %i', async (rules) => {
-  const { node, signal, stop } = await startNetwork({ seats: 4, rules });
-  onTestFinished(stop);
+  const network = await startTestNetwork({ rules });
+  onTestFinished(network.stop);
+  const { node } = localNode(network);
+  const { signal } = new AbortController();
   const tables = await openTables({ node });
   await tables.create('stock', { program });
   const table = await openTable(stock, { node, trust: 'dev', table: 'stock' });

@@ -8,7 +8,7 @@ import type {
   FileEvidence,
   KindFields,
   ReportFinding,
-  SignedPart,
+  SignedPiece,
 } from '../../../node/verifier/evidence.ts';
 import { conclude, remainingWarnings } from '../../../node/verifier/report.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
@@ -31,7 +31,7 @@ const signers: Signers = {
   takeover: null,
 };
 
-function partOf(name: string, world: LedgerWorld): SignedPart {
+function partOf(name: string, world: LedgerWorld): SignedPiece {
   world.block();
   return { name, id: name, isUsed: true, signers, history: proofOf(world, stateKeys.epoch()) };
 }
@@ -231,7 +231,7 @@ describe('a dependency', () => {
 describe('the parts of a file', () => {
   const fork = partOf('fork', rekeyed(9));
 
-  test.each<[string, string, SignedPart[]]>([
+  test.each<[string, string, SignedPiece[]]>([
     ['refuted', 'AUDIT_DUPLICATE_PART', [early, late, early]],
     ['refuted', 'AUDIT_OTHER_SUCCESSION', [early, late, fork]],
     ['cannot-tell', 'AUDIT_UNUSED_PART', [early, { ...late, isUsed: false }]],

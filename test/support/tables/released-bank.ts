@@ -1,10 +1,10 @@
 /** The `bank` example of the releases up to 0.4, which their fixtures ran. It does not check its rows. */
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { buildProgram } from '../../../node/authoring/build.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { packageRoot } from '../cli/anwansi-process.ts';
+import { withOldRuntime } from '../definition/old-runtimes.ts';
 
 export async function releasedBank(): Promise<Uint8Array> {
   const folder = temporaryFolder('bank');
@@ -13,7 +13,7 @@ export async function releasedBank(): Promise<Uint8Array> {
     writeFileSync(join(folder, name), readFileSync(join(folder, name), 'utf8').replace(from, to));
   change('program.json', '1.0.1', '1.0.0');
   change('source/program.ts', / {2}\/\/ An imported balance.*\n.*\n.*\n/, '');
-  return buildProgram((await openProject(folder)).recipe).finally(() =>
+  return withOldRuntime(1)((await openProject(folder)).recipe).finally(() =>
     removeTemporaryFolder(folder),
   );
 }

@@ -12,16 +12,16 @@
  * The pipeline tests the laws of the program, unless Anwansi generated its `combine`. The engine has no
  * `explain`, because the general description of a failure is written for a program's author.
  */
-import { sameBytes } from '../../../../protocol/bytes.ts';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { isTableForm, programForm } from '../../../../protocol/input/form.ts';
-import { blobCid, formatCid } from '../../../../protocol/merkle/blob.ts';
 import { readBundle } from '../../../../protocol/receipt/job/bundle.ts';
 import { programInput } from '../../../engines/reader/program-input.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import { builtBy, claimsSameSource } from '../../../program/build-hint.ts';
 import { ClientError } from '../../../program/error.ts';
 import { filesInput } from '../../../program/input.ts';
-import { invalidOptions } from '../../../program/job-error.ts';
+import { invalidOptions, JobError } from '../../../program/job-error.ts';
 import { isPythonProgram, refuseTableProgram } from '../../../program/kind.ts';
 import { programOutput, takesFiles } from '../../../program/output.ts';
 import type { Program } from '../../../program/program.ts';
@@ -90,21 +90,28 @@ export async function programWork(
   return { ...work, input: await programInput(program.bytes, files), data };
 }
 
-/** All jobs of an incremental run need one program, but each release builds the same source to another id. */
+/**
+ * All jobs of an incremental run need one program, but each release builds the same source to another id. Anybody
+ * can have made the file, so its program runs only if the project has built it from its present sources.
+ */
 function continuedProgram(
   own: Program,
   earlier: Uint8Array | null,
   { emit, option }: EngineContext,
 ): Program {
   const stored = earlier && readBundle(earlier).value?.program;
-  if (!stored || sameBytes(stored, own.bytes) || !claimsSameSource(stored, own.bytes)) return own;
-  emit({
-    kind: 'warning',
-    text:
-      `${option('since')} continues with the program in its file, ${formatCid(blobCid(stored))}, which says that ` +
-      `release ${builtBy(stored)} built it from the same source. To run your build, start a new file`,
+  if (!stored || sameBytes(stored, own.bytes)) return own;
+  const release = builtBy(stored);
+  if (own.earlierModules?.includes(hex(sha256(stored)))) {
+    const text = `${option('since')} continues with the program in its file, which release ${release} built from the same source. To use the new runtime, start a new file`;
+    emit({ kind: 'warning', text });
+    return { ...admittedProgram(stored), name: own.name };
+  }
+  if (!claimsSameSource(stored, own.bytes)) return own;
+  throw new JobError({
+    code: 'SINCE_OTHER_JOB',
+    message: `the program in the file of ${option('since')} says that release ${release} built it from your source, but your project has no record of that build. Give the .wasm file of that release, or start a new file`,
   });
-  return { ...admittedProgram(stored), name: own.name };
 }
 
 async function pagesOf(

@@ -298,7 +298,7 @@ function splitRows(splitter: Splitter): SqlSplit {
 }
 
 /** A key or an aggregate. Its value is a parameter of the final statement. */
-type GroupPart = {
+type GroupTerm = {
   /** The letter code of its aggregate state; empty for a key. */
   readonly state: string;
   /** The input column that the engine reads directly, or -1. */
@@ -308,7 +308,7 @@ type GroupPart = {
   readonly written: string;
 };
 
-function aggregatePart(splitter: Splitter, call: SqlCall): GroupPart {
+function aggregatePart(splitter: Splitter, call: SqlCall): GroupTerm {
   const { print, names, meaning, text } = splitter;
   const name = functionName(call);
   const letter = mergeableAggregates.get(name) ?? refuse(`${name}() needs all rows of a group`);
@@ -368,7 +368,7 @@ function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
   if (core.columns.some(({ type }) => type !== 'ExprResultColumn'))
     refuse('it selects * from groups; name the columns');
   const { all } = names.outputs;
-  const parts: GroupPart[] = [];
+  const parts: GroupTerm[] = [];
   const parameters = new Map<number, string>();
   for (const key of groupBy) {
     if (parameters.has(identity(key))) continue;
