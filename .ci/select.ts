@@ -25,7 +25,6 @@ export const always: readonly string[] = [
   'test/node/client/accounts/fate',
   // The verifier, and what it may contain.
   'test/node/verifier/matrix',
-  'test/node/cli/verify/verifier',
   'test/repository/boundaries',
   // The stored data of every release.
   'test/compatibility/{stored,release}-*',

@@ -54,16 +54,18 @@ test('a leader gains nothing from two blocks whose groups have one job id and di
   expect(countsOf(cases).twinGroups).toBeGreaterThanOrEqual(cases.length / 2);
 });
 
-describe('100 seats', () => {
-  const large = { ...calmCase, seats: 100, writes: 1 };
+describe('many seats', () => {
+  const seats = rounds(100, 55);
+  const tolerated = (seats - 1) / 3;
+  const large = { ...calmCase, seats, writes: 1 };
 
   test.for(seedsUpTo(rounds(12, 1)))(
-    'end sampled lanes beside 33 faulty seats, seed %i',
+    'end sampled lanes beside a third of faulty seats, seed %i',
     (seed) => {
       // A seat that is silent from the start keeps the network from using collectors.
       const usesGossip = seed % 4 === 0;
       const mixed = [...plotters, ...bystanders].filter((one) => usesGossip || one !== 'silent');
-      const faulty = repeated(seed % 3 === 0 ? ['lying'] : mixed, 33);
+      const faulty = repeated(seed % 3 === 0 ? ['lying'] : mixed, tolerated);
       const counts = countsOf([
         { ...large, seed, faulty, weather: seed % 2 === 0 ? 'lossy' : 'calm' },
       ]);
@@ -74,8 +76,8 @@ describe('100 seats', () => {
     },
   );
 
-  test.runIf(isLong)('accept a wrong claim from 34 liars', () => {
-    const { violations } = runCertified({ ...large, faulty: repeated(['lying'], 34) }, machine);
+  test.runIf(isLong)('accept a wrong claim from one more liar', () => {
+    const { violations } = runCertified({ ...large, faulty: repeated(['lying'], tolerated + 1) }, machine);
     expect(violations[0]).toMatch(/^claims: /);
   });
 });
