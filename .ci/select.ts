@@ -1,8 +1,8 @@
 /**
- * Prints the slow test files that a run of CI includes: `node .ci/select.ts`.
+ * Prints the slow test files that a run of CI includes, and `package` if it tests the packages: `node .ci/select.ts`.
  *
  * Those are the files that decide safety or open stored data, those whose code has changed since the *base*
- * commit, and a tenth of the others. `CI_BASE` names the base. The default is the commit at which the branch left
+ * commit, and a rotating share of the others. `CI_BASE` names the base. The default is the commit at which the branch left
  * its upstream, or else the one before the last change to code.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
@@ -52,7 +52,7 @@ const subjects: Readonly<Record<string, string>> = {
 };
 
 /** The number of commits that change code chooses one of this many shares. */
-export const turnCount = 10;
+export const turnCount = 20;
 
 export const slowTests = (): string[] =>
   globSync('test/**/*.{whole,apart}.test.ts', { exclude: ['**/node_modules'] }).sort();
@@ -86,6 +86,12 @@ export function selectTests(changed: readonly string[], turn: number): string[] 
   return slowTests().filter((test) => isAlways(test) || isChosen(test));
 }
 
+/** Any source file can break the installed packages, so their turn comes more often. */
+export function selectsPackages(changed: readonly string[], turn: number): boolean {
+  const code = '{{.ci,packaging,programs,python}/**,node/*,package.json,package-lock.json}';
+  return turn % 4 === 0 || changed.some((file) => matchesGlob(file, code));
+}
+
 const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim();
 const code = ['--', '.', ':!*.md'];
 
@@ -107,5 +113,5 @@ if (import.meta.main) {
   console.error(
     `${selected.length} of ${slowTests().length} slow files, for the changes since ${base}`,
   );
-  console.log(selected.join('\n'));
+  console.log([...selected, ...(selectsPackages(changed, turn) ? ['package'] : [])].join('\n'));
 }

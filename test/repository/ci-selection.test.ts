@@ -1,7 +1,14 @@
 // Goal: CI always runs what decides safety, runs a slow test if its code has changed, and gives every other a turn.
 // Method: select among the real files, for made-up changes.
 import { expect, test } from 'vitest';
-import { always, isAlways, selectTests, slowTests, turnCount } from '../../.ci/select.ts';
+import {
+  always,
+  isAlways,
+  selectsPackages,
+  selectTests,
+  slowTests,
+  turnCount,
+} from '../../.ci/select.ts';
 import { shardOf, workerCount } from '../../vitest.config.ts';
 
 const files = slowTests();
@@ -31,6 +38,13 @@ test.each([
   const turn = turns.findIndex((selected) => !selected.includes(file));
   expect(selectTests([changed], turn)).toContain(file);
   expect(selectTests(['LICENSE'], turn)).not.toContain(file);
+});
+
+test('the packages are tested if their code has changed, and otherwise in every fourth turn', () => {
+  const turnsFor = (file: string) => [0, 1, 2, 3].filter((turn) => selectsPackages([file], turn));
+  for (const file of ['packaging/build.mjs', 'node/anwansi.mjs', '.ci/run'])
+    expect(turnsFor(file)).toHaveLength(4);
+  expect(turnsFor('node/base/text.ts')).toHaveLength(1);
 });
 
 test('the shards run every file once, in whatever order each computer lists the files', () => {

@@ -105,7 +105,7 @@ function StoredRows({
     <Checked title="Rows" from={proved}>
       {(table) => (
         <>
-          <RowLookup address={address} separator={view?.separator}>
+          <RowLookup address={address} separator={view?.separator ?? null}>
             {latest > table.version && (
               <button type="button" onClick={proved.reload}>
                 Show version {figure(latest)}

@@ -20,6 +20,7 @@ import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { parseJson } from '../../../protocol/json.ts';
+import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { headTerms } from '../../../protocol/receipt/table/audit.ts';
 import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
@@ -89,7 +90,7 @@ const tasks = {
       name,
       version,
       guarantee: confidenceSentences({ kind: 'state', terms }, history).join(' '),
-      format: formatText({ ...head, tableFormat: head.format }),
+      format: formatText({ tableFormat: head.format, separator: separatorOf(head) }),
       rowCount: head.rows,
       bytes: head.bytes,
       owners: (control?.owners ?? [head.owner]).map(hex),
