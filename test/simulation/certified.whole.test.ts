@@ -77,7 +77,10 @@ describe('many seats', () => {
   );
 
   test.runIf(isLong)('accept a wrong claim from one more liar', () => {
-    const { violations } = runCertified({ ...large, faulty: repeated(['lying'], tolerated + 1) }, machine);
+    const { violations } = runCertified(
+      { ...large, faulty: repeated(['lying'], tolerated + 1) },
+      machine,
+    );
     expect(violations[0]).toMatch(/^claims: /);
   });
 });
