@@ -113,6 +113,7 @@ describe('votes', () => {
       { ...good, kind: 'final' as const },
       { ...voteOf(1, 'skip', 1), kind: 'notar' as const },
       { ...good, signature: new Uint8Array(64) },
+      { ...voteOf(1, 'skip', 1), signature: new Uint8Array(64) },
     ]) {
       expect(seat.hear(vote)).toEqual([]);
       expect(seat.line()).toBe('C4');
