@@ -54,7 +54,8 @@ export function claimsSameSource(program: Uint8Array, ownBuild: Uint8Array): boo
   if (own === null || settingsOf(program) !== settingsOf(ownBuild)) return false;
   const claimed = hintOf(program);
   if (claimed !== null) return claimed.hash === own.hash;
-  const [script, ownScript] = [sourceOf(program), sourceOf(ownBuild)];
+  const script = sourceOf(program);
+  const ownScript = sourceOf(ownBuild);
   if (!script?.isWhole || !ownScript?.isWhole || own.ranges.length === 0) return false;
   // The text around each range must match too, or a statement could have been deleted at its edge.
   const padded = (text: string): string => `\0${text}\0`;

@@ -73,7 +73,7 @@ beforeAll(async () => {
 }, 600_000);
 afterAll(() => rmSync(directory, { recursive: true, force: true }), 300_000);
 
-test('packing restores the package.json of the clone', () => {
+test('packing leaves the package.json of the clone as it is', () => {
   const { exports } = JSON.parse(readFileSync(join(packageRoot, 'package.json'), 'utf8'));
   expect(exports['./verify']).toBe('./protocol/verify.ts');
 });

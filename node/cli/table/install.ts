@@ -89,7 +89,7 @@ export async function deployProgram(
   });
 }
 
-const refused = (reason: string, advice?: string) =>
+const refused = (reason: string, advice?: string): Error =>
   catalogued('TABLE_DEPLOY_REFUSED', `the table is unchanged, because ${reason}`, advice);
 
 /** @param replaced - The installed program; null if there is none, or if the node lacks it. */

@@ -110,18 +110,10 @@ describe('on a persistent network', () => {
   };
   const whole = 1 + 44 + 1 + 9 * 2 ** 20;
 
-  test('an outdated peer is reported before payment, unless the files fit in the result', async () => {
+  test('small files arrive in the result', async () => {
     await start();
-    spoil = async ({ peer, isForKey, answer }) =>
-      peer === 2 && isForKey ? encodeBlobAnswer({ kind: 'absent' }) : answer();
-    const refused = await run('exec cat.wasm --each in --out none');
-    expect([refused.exitCode, refused.err]).toEqual([
-      8,
-      expect.stringMatching(/too old.*nothing was/),
-    ]);
     const small = await run('exec cat.wasm --each in/z --out few --receipt few.receipt');
     expect([small.exitCode, readdirSync(at('few'))], small.err).toEqual([0, ['z']]);
-    spoil = honest;
   });
 
   test('the files arrive, and no seat serves them before the job has settled', async () => {

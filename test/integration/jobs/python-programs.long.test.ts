@@ -230,7 +230,7 @@ describe('the commands', () => {
     expect([out.trim(), err]).toEqual(['7', expect.stringMatching(/not tested.*no two values/)]);
   });
 
-  test.each(['statuses', 'sums --table'])(
+  test.each(['statuses', 'sums --template rows'])(
     'create, build and test the project %s',
     async (words) => {
       const [name] = words.split(' ');

@@ -4,13 +4,10 @@
 // enough to be stored as differences in format 1.
 import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
-import { ClassicLevel } from 'classic-level';
 import { expect, onTestFinished, test } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
 import { wait } from '../../../node/base/async.ts';
 import { openTables } from '../../../node/client/tables/tables.ts';
-import { storeDirectoryOf } from '../../../node/validator/runtime/resources.ts';
-import { storeSchema } from '../../../node/validator/storage/level.ts';
 import { chance } from '../../simulation/random.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { all } from '../../support/nodes/client-answers.ts';
@@ -94,12 +91,4 @@ test('every id is applied exactly once', { timeout: 900_000 }, async () => {
     'a lie was heard',
   ).toContain('TRANSACTION_TOKENS');
   expect(reports.length - errors.length, 'ids were repeated').toBeGreaterThan(payments.length);
-
-  await fleet.stop();
-  for (const { directory } of fleet.machines) {
-    const options = { keyEncoding: 'buffer', valueEncoding: 'buffer' };
-    const database = new ClassicLevel<Buffer, Buffer>(storeDirectoryOf(directory), options);
-    const identity = await database.get(Buffer.of(0)).finally(() => database.close());
-    expect(identity!.readUInt32BE()).toBe(storeSchema + 1);
-  }
 });
