@@ -44,6 +44,7 @@ export async function buildDefinition(
     version: '1',
     language: 'ts',
     // Release 0.8 needs this field.
+    runtime: 3,
     cut: { kind: 'lines' },
     sources: [folder],
     entry: 'program.ts',
