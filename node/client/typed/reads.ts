@@ -175,19 +175,29 @@ function replyOf(key: string, { result, notes }: FinishedRun): unknown {
   throw callFailed(key, outcome.reason, notes[0]!.source);
 }
 
-/** Runs a message in any program, as if the table had only some rows. @param values - The JSON of each key. */
+/**
+ * Runs a message in any program, as if the table had only some rows.
+ * @param values - The JSON of each key.
+ * @param written - Receives the JSON of each key that the message writes.
+ */
 export async function askWithRows<Value>(
   version: OpenedVersion,
   sandbox: TableSandbox,
   line: TableMessage,
   values: ReadonlyMap<string, string>,
+  written?: Map<string, string>,
 ): Promise<Value> {
   const rows: HostRows = {
     ...hostRowsOf(() => []),
     rows: (keys) => keys.map((key) => [values.get(key) ?? 'null', 0]),
+    write: (changes) => {
+      for (const [key, value] of changes) written?.set(key, value);
+    },
   };
   const task = taskOf(version, '0'.repeat(64), line);
-  return replyOf(line.key, await runTask(sandbox, task, rows)) as Value;
+  const ran = await runTask(sandbox, task, rows);
+  if (ran.result.end === 'done') rows.write(ran.result.changes);
+  return replyOf(line.key, ran) as Value;
 }
 
 /**

@@ -24,6 +24,7 @@ function fingerprint(key: string): number {
  */
 export async function checkRows(
   open: () => Streamed<TableRow>,
+  repeatError = keyTwice,
 ): Promise<{ readonly rows: number; readonly bytes: number }> {
   let prints = new Float64Array(1_024);
   let rows = 0;
@@ -45,7 +46,7 @@ export async function checkRows(
   for await (const row of open()) {
     count++;
     const { key, line = count } = row;
-    if (seen.has(key)) throw keyTwice(key, seen.get(key)!, line);
+    if (seen.has(key)) throw repeatError(key, seen.get(key)!, line);
     if (suspects.has(fingerprint(key))) seen.set(key, line);
   }
   return { rows, bytes };
