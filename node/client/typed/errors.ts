@@ -28,3 +28,10 @@ export function callFailed(operation: string, reason: string, source: string | n
   const place = source ? `, ${source}` : '';
   return new TableError('TABLE_CALL_FAILED', `${operation} has failed: ${reason}${place}`);
 }
+
+/** For a local run whose failure is an answer. Any other error is thrown again. */
+export function nullIfCallFailed(error: unknown): null {
+  if (error instanceof RefusalError) return null;
+  if (error instanceof TableError && error.code === 'TABLE_CALL_FAILED') return null;
+  throw error;
+}

@@ -82,8 +82,15 @@ export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T
   return next.value;
 }
 
+type AskOptions = {
+  readonly writer: string;
+  readonly collections?: DataDeclaration['rows'];
+  /** Can answer a read with other lines than the stored ones. */
+  readonly suppose?: (read: RowRead) => readonly string[] | undefined;
+};
+
 /** Rows for a program, which note the reads that have not been fetched. */
-function lazyRows(version: OpenedVersion, standIns: RowStandIns) {
+function lazyRows(version: OpenedVersion, standIns: RowStandIns, suppose?: AskOptions['suppose']) {
   const fetched = new Map<string, readonly string[]>();
   const missing = new Map<string, RowRead>();
   /** The reads of the last run that was not a scouting run. */
@@ -106,7 +113,7 @@ function lazyRows(version: OpenedVersion, standIns: RowStandIns) {
   };
   return {
     /** Pretends that whatever has not been fetched does not exist. */
-    rows: hostRowsOf(absent),
+    rows: hostRowsOf((read) => suppose?.(read) ?? absent(read)),
     scoutingRows: hostRowsOf(invented),
     isComplete: (): boolean => missing.size === 0,
     usedQueries: (): TrieQuery[] => [...used.values()].map(trieQueryOf),
@@ -205,6 +212,42 @@ export async function askWithRows<Value>(
  * a *scouting* run gets stand-ins for the missing rows, and the rows that either run has missed are fetched
  * together.
  */
+export async function askSandbox(
+  opened: OpenedVersion,
+  sandbox: TableSandbox,
+  line: TableMessage,
+  { writer, collections = {}, suppose }: AskOptions,
+): Promise<unknown> {
+  const task = taskOf(opened, writer, line);
+  const { rows, scoutingRows, isComplete, usedQueries, mayScout, fetchMissing } = lazyRows(
+    opened,
+    rowStandIns(collections),
+    suppose,
+  );
+  const { executor, programPath, signal } = sandbox;
+  for (let runs = 0; runs <= transactLimits.keys; runs++) {
+    const ran = await runTask(sandbox, task, rows);
+    if (!isComplete()) {
+      // Stand-ins can lead a query in a circle, which only fuel ends. The source counts none.
+      const used = ran.notes[0]?.fuel ?? 0n;
+      const fuel = minBigInt(used + scoutingFuel, task.fuel);
+      const scouting = {
+        programPath,
+        task: { ...task, fuel },
+        rows: scoutingRows,
+        explains: false,
+      };
+      if (used > 0n && mayScout()) await executor.transact!(scouting, signal);
+      await fetchMissing();
+      continue;
+    }
+    opened.narrowReads?.(usedQueries());
+    return replyOf(line.key, ran);
+  }
+  throw callFailed(line.key, 'it reads too many rows', null);
+}
+
+/** Runs a message that only reads in the installed program, on the latest version. */
 export async function askProgram<Value>(
   access: TableAccess,
   line: TableMessage,
@@ -212,34 +255,7 @@ export async function askProgram<Value>(
   collections: DataDeclaration['rows'] = {},
 ): Promise<ProvedValue<Value>> {
   const opened = await openRecent(access, recency);
-  const task = taskOf(opened, access.writer, line);
-  const { rows, scoutingRows, isComplete, usedQueries, mayScout, fetchMissing } = lazyRows(
-    opened,
-    rowStandIns(collections),
-  );
-  const ask = async (sandbox: TableSandbox): Promise<unknown> => {
-    const { executor, programPath, signal } = sandbox;
-    for (let runs = 0; runs <= transactLimits.keys; runs++) {
-      const ran = await runTask(sandbox, task, rows);
-      if (!isComplete()) {
-        // Stand-ins can lead a query in a circle, which only fuel ends. The source counts none.
-        const used = ran.notes[0]?.fuel ?? 0n;
-        const fuel = minBigInt(used + scoutingFuel, task.fuel);
-        const scouting = {
-          programPath,
-          task: { ...task, fuel },
-          rows: scoutingRows,
-          explains: false,
-        };
-        if (used > 0n && mayScout()) await executor.transact!(scouting, signal);
-        await fetchMissing();
-        continue;
-      }
-      opened.narrowReads?.(usedQueries());
-      return replyOf(line.key, ran);
-    }
-    throw callFailed(line.key, 'it reads too many rows', null);
-  };
-  const value = (await opened.withProgram(ask)) as Value;
-  return { value, version: opened.version, timeMs: opened.timeMs };
+  const options = { writer: access.writer, collections };
+  const value = await opened.withProgram((sandbox) => askSandbox(opened, sandbox, line, options));
+  return { value: value as Value, version: opened.version, timeMs: opened.timeMs };
 }
