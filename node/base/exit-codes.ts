@@ -29,7 +29,10 @@ export const exitCodeMeanings: readonly (readonly [ExitCode, string])[] = [
   [5, 'cannot tell: evidence is missing or below your policy'],
   [6, 'network or timeout: try again'],
   [7, 'keys are locked, missing or refused'],
-  [8, 'the job failed, or would fail, because of its program'],
+  [
+    8,
+    'a job or call failed or was refused because of its program, or would be; or a file proves a failure or refusal',
+  ],
   [9, 'the job expired before it was final: submit it again'],
   [129, 'the terminal was closed'],
   [130, 'interrupted'],

@@ -5,6 +5,7 @@ import { byteText, hex } from '../../protocol/bytes.ts';
 import { sha256 } from '../../protocol/crypto/hash.ts';
 import { parseJson } from '../../protocol/json.ts';
 import { formatStateKey } from '../../protocol/ledger/state-entry.ts';
+import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
 import { assuranceSentence } from '../../protocol/receipt/job/assurance.ts';
 import type { Question } from '../../protocol/receipt/job/question.ts';
 import type { Signers } from '../../protocol/receipt/signers.ts';
@@ -162,6 +163,7 @@ function tableDocument(proved: NonNullable<TableFields['proved']>): JsonFields {
   const plain = (_: string, value: unknown): unknown =>
     value instanceof Uint8Array ? idText(value) : typeof value === 'bigint' ? `${value}` : value;
   const { kind: _, ...fields } = JSON.parse(JSON.stringify(proved, plain));
+  if ('record' in proved && isGroup(proved.record)) fields.record.writer = null;
   if (proved.kind === 'transition')
     return isConversion(proved.record)
       ? { ...fields, record: { ...fields.record, isEdit: false, isConversion: true } }

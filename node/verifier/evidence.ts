@@ -122,10 +122,13 @@ export type ProvedOutcome = {
   readonly title?: string;
   /** What the verdict means, in a sentence. */
   readonly summary: string;
-  /** The file proves that a job or transition failed. */
-  readonly hasFailed?: boolean;
+  /** What did not happen, as a clause such as `the job failed`. Absent if all of it happened. */
+  readonly failure?: string | undefined;
   readonly facts?: readonly Fact[];
   readonly result?: Uint8Array | null;
   /** Warnings that do not come from the signers. */
-  readonly warnings?: readonly string[];
+  readonly warnings?: readonly Caution[];
 };
+
+/** A reason for doubt, as a sentence. One that shows the result to be wrong prevents a verdict. */
+export type Caution = string | { readonly contradiction: string };

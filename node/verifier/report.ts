@@ -8,7 +8,9 @@
  * - A part that is duplicated, unused or from another history is refused.
  * - Each dependency is shown as compared or not compared, and one that does not match is refused.
  * - Characters outside ASCII are also shown as escapes, so that a look-alike cannot pass.
- * - What the file proves is withheld unless the verdict is `verified`.
+ * - A caution that contradicts the result prevents a verdict.
+ * - A file that proves a failure or a refusal has its own verdict, so that nobody takes it for a success.
+ * - What the file proves is withheld unless it has passed every check.
  */
 
 import { assert, unreachable } from '../../protocol/assert.ts';
@@ -27,6 +29,7 @@ import { validatorWarnings } from '../base/validator-warnings.ts';
 import { boundSentences, checkBound } from './bounds.ts';
 import { confidenceSentences } from './confidence.ts';
 import {
+  type Caution,
   type Dependency,
   type ErrorBound,
   type Fact,
@@ -41,9 +44,17 @@ import { withEscapedWords } from './look-alikes.ts';
 import { describeSubmitters, type ProvedSubmitter } from './submitters.ts';
 import { type VouchingValidators, validatorsFact, vouchingValidators } from './validators.ts';
 
-/** The fields of a report that every kind of file has. */
+/** `failure-proved`: the file has passed every check, and proves that something failed or was refused. */
+export type ReportVerdict = AuditVerdict | 'failure-proved';
+
+/** Whether the file has passed every check, whatever it proves. */
+export function isProved({ verdict }: { readonly verdict: ReportVerdict }): boolean {
+  return verdict === 'verified' || verdict === 'failure-proved';
+}
+
+/** The fields of a report that every kind of file has. Here, *verified* includes `failure-proved`. */
 export type CommonReport = {
-  readonly verdict: AuditVerdict;
+  readonly verdict: ReportVerdict;
   /** The code and the sentence of the finding that decided; null if verified. */
   readonly code: string | null;
   readonly reason: string | null;
@@ -51,8 +62,10 @@ export type CommonReport = {
   readonly title: string;
   /** What the verdict means; null unless verified. */
   readonly summary: string | null;
-  /** The file is verified, and proves that a job or transition failed. */
+  /** Whether the verdict is `failure-proved`. */
   readonly hasFailed: boolean;
+  /** What failed or was refused, such as `the transaction was refused`; null for other verdicts. */
+  readonly failureText: string | null;
   /** The result of a job; null unless verified. */
   readonly result: Uint8Array | null;
   /** What was asked and what is proved, as rows to display. They include the dependencies. */
@@ -94,6 +107,9 @@ export function conclude<Fields extends KindFields>(
   const findings = [...evidence.findings, ...partFindings(parts)];
   findings.push(...policyFindings(bounds, trust, findings));
   findings.push(...dependencyFindings(dependencies, findings));
+  const cautions = evidence.outcome?.warnings ?? [];
+  const warnings = new Set(cautions.filter((caution) => typeof caution === 'string'));
+  findings.push(...contradictionFindings(cautions));
   const { verdict, code } = verdictOf(findings);
   const isVerified = verdict === 'verified';
   const outcome = isVerified ? evidence.outcome : null;
@@ -115,12 +131,13 @@ export function conclude<Fields extends KindFields>(
   return {
     ...fields,
     proved: isVerified ? fields.proved : null,
-    verdict,
+    verdict: outcome?.failure === undefined ? verdict : 'failure-proved',
     code,
     reason: isVerified ? null : findings.find((finding) => finding.code === code)!.because,
     title: asciiText(outcome?.title ?? evidence.title),
     summary: outcome?.summary ?? null,
-    hasFailed: outcome?.hasFailed ?? false,
+    hasFailed: outcome?.failure !== undefined,
+    failureText: outcome?.failure ?? null,
     result: outcome?.result ?? null,
     facts: [
       ...askedFacts.slice(0, leadingCount),
@@ -130,7 +147,7 @@ export function conclude<Fields extends KindFields>(
     ].flatMap(withEscapedWords),
     dependencies: asked.filter(isDependency),
     assumptions: isVerified ? [...new Set(bounds.flatMap(boundSentences))] : [],
-    warnings: isVerified ? [...new Set(outcome?.warnings), ...signerWarnings(signers)] : [],
+    warnings: isVerified ? [...warnings, ...signerWarnings(signers)] : [],
     display: {
       assumptions: history
         ? [...new Set(bounds.flatMap((one) => confidenceSentences(one, history)))]
@@ -138,7 +155,7 @@ export function conclude<Fields extends KindFields>(
       warnings: isVerified
         ? [
             ...(isDevelopment ? [developmentSentence] : []),
-            ...new Set(outcome?.warnings),
+            ...warnings,
             ...validatorWarnings(signers),
           ]
         : [],
@@ -151,6 +168,14 @@ export function conclude<Fields extends KindFields>(
     validators,
     history,
   };
+}
+
+function contradictionFindings(cautions: readonly Caution[]): readonly ReportFinding[] {
+  return cautions.flatMap((caution) =>
+    typeof caution === 'string'
+      ? []
+      : reportFinding('result', cannotTell('AUDIT_CONTRADICTED', caution.contradiction)),
+  );
 }
 
 function isDependency(row: Fact | Dependency): row is Dependency {

@@ -1,7 +1,7 @@
 /** Checks what a reader requires of a file that is otherwise verified. */
 
 import { unreachable } from '../../protocol/assert.ts';
-import { signedOutcomeText } from '../../protocol/receipt/table/signed-outcome.ts';
+import { isGroup } from '../../protocol/ledger/tables/order-store.ts';
 import { type CheckOutcome, cannotTell, holds } from '../../protocol/receipt/verdict.ts';
 import { bareDigits } from '../base/saved-text.ts';
 import { oneLine, spanText } from '../base/text.ts';
@@ -12,12 +12,7 @@ import { type Dependency, type ReportFinding, reportFinding } from './evidence.t
 import type { JobReport } from './jobs/chain.ts';
 import { remainingWarnings } from './report.ts';
 import type { Requirements, VerifyCondition, VerifyRequest } from './request.ts';
-import {
-  mayHaveTransactions,
-  receiptLimitText,
-  refusalObjection,
-  successObjection,
-} from './tables/refusals.ts';
+import { mayHaveTransactions, receiptLimitText, refusalObjection } from './tables/refusals.ts';
 import { checkRowKey, checkTableName } from './tables/table-requirements.ts';
 import { dateText } from './text.ts';
 
@@ -119,6 +114,9 @@ function checkQuery(
 
 /** The owner counts only where nobody submitted anything, as in the proof of a row. */
 function checkSubmitter(report: VerifyReport, wanted: string): CheckOutcome<true> {
+  const proved = report.kind === 'table-proof' ? report.proved! : null;
+  if (proved !== null && 'record' in proved && isGroup(proved.record))
+    return cannotTell('AUDIT_OTHER_SUBMITTER', 'the receipt of a group does not show its writers');
   const senders = report.submitters.filter(({ role }) => role === 'submitter');
   const submitters = senders.length > 0 ? senders : report.submitters;
   if (submitters.length === 0)
@@ -165,20 +163,12 @@ function checkAge(timeMs: number, nowMs: number, maxAgeMs: number): CheckOutcome
     : cannotTell('AUDIT_TOO_OLD', `it is from ${date}, more than ${limit} ago`);
 }
 
-function failureText(report: VerifyReport): string {
-  const proved = report.kind === 'table-proof' ? report.proved! : null;
-  const request = proved?.kind === 'outcome' ? proved.request : undefined;
-  return `the file proves ${request ? signedOutcomeText(request) : 'a failure'}`;
-}
-
 function checkSuccess(report: VerifyReport): CheckOutcome<true> {
-  if (report.hasFailed) return cannotTell('AUDIT_NO_SUCCESS', failureText(report));
+  if (report.hasFailed)
+    return cannotTell('AUDIT_NO_SUCCESS', `the file proves that ${report.failureText}`);
   const proved = report.kind === 'table-proof' ? report.proved! : null;
-  if (proved?.kind === 'transition') {
-    const objection = successObjection(proved);
-    if (objection !== null) return cannotTell('AUDIT_NO_SUCCESS', objection);
-    if (mayHaveTransactions(proved)) return holds(`it succeeded, but ${receiptLimitText}`, true);
-  }
+  if (proved?.kind === 'transition' && mayHaveTransactions(proved))
+    return holds(`it succeeded, but ${receiptLimitText}`, true);
   const isTransition = proved !== null && 'record' in proved;
   return report.result !== null || isTransition
     ? holds('it succeeded', true)
@@ -189,7 +179,7 @@ function checkRefusals(report: VerifyReport): CheckOutcome<true> {
   if (report.kind !== 'table-proof' || report.proved === null || 'head' in report.proved)
     return cannotTell('AUDIT_REFUSAL', 'the file is not about messages to a table');
   const objection = report.hasFailed
-    ? failureText(report)
+    ? `the file proves that ${report.failureText}`
     : refusalObjection(report.proved, report.signedRequests);
   return objection === null
     ? holds('no message was refused', true)

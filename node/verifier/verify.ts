@@ -28,7 +28,7 @@ import { type FileEvidence, reportFinding } from './evidence.ts';
 import { explainProof } from './explain/explain.ts';
 import { chainEvidence, outputEvidence } from './jobs/chain.ts';
 import { type CopyRole, type FileKind, fileKindOf, fileKinds } from './kinds.ts';
-import { conclude } from './report.ts';
+import { conclude, isProved } from './report.ts';
 import type { ReaderCopies, VerifyRequest } from './request.ts';
 import { requirementFindings, validateRequirements } from './requirements.ts';
 import { stateEvidence } from './state.ts';
@@ -58,7 +58,7 @@ async function reportOf(bytes: Uint8Array, request: VerifyRequest): Promise<Veri
   // A sandbox that was interrupted reports that it could not run, which is not a verdict.
   request.host.signal.throwIfAborted();
   const report = conclude(evidence, request.trust);
-  const required = report.verdict === 'verified' ? requirementFindings(report, request) : [];
+  const required = isProved(report) ? requirementFindings(report, request) : [];
   if (required.length === 0) return report;
   return conclude({ ...evidence, findings: [...evidence.findings, ...required] }, request.trust);
 }

@@ -62,7 +62,7 @@ It cannot execute subtasks again; \`anwansi verify --reexecute\` can.
   --json            Print one JSON document.
   --version         Show the version.
 
-Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell.`;
+Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell, 8 a failure or refusal is proved.`;
 
 const options = {
   trust: { type: 'string' },

@@ -3,7 +3,7 @@
 import type { ReportFinding } from '../../node/verifier/evidence.ts';
 import type { JobReport } from '../../node/verifier/jobs/chain.ts';
 import { jobParts } from '../../node/verifier/jobs/job-fields.ts';
-import { remainingWarnings } from '../../node/verifier/report.ts';
+import { isProved, remainingWarnings } from '../../node/verifier/report.ts';
 import { openingCaveat } from '../../node/verifier/tables/openings.ts';
 import { sentence } from '../../node/verifier/text.ts';
 import { validatorsOf } from '../../node/verifier/validators.ts';
@@ -30,6 +30,7 @@ export type ReportView = {
 
 const verdictWords = {
   verified: 'VERIFIED',
+  'failure-proved': 'PROVED',
   refuted: 'REFUTED',
   'cannot-tell': 'CANNOT TELL',
 } as const;
@@ -153,8 +154,8 @@ function drawnView(
 }
 
 function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
-  const { verdict, summary, reason, hasFailed, dependencies } = report;
-  const isPublic = verdict === 'verified' && report.isDevelopment;
+  const { verdict, summary, reason, failureText, dependencies } = report;
+  const isPublic = isProved(report) && report.isDevelopment;
   const words = summary ?? codeWords(report, advice);
   // The reason names the file that differs or is missing.
   const isWrongOpening = report.code === 'AUDIT_OPENING';
@@ -164,8 +165,9 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
   const isBroken = verdict === 'refuted' && !hasFaults && !isWrongOpening;
   const lead = isBroken ? refutedWords : isPublic ? null : words;
   const note = lead === words ? detail : words;
-  const open =
-    verdict === 'verified' ? dependencies.filter(({ status }) => status === 'not-compared') : [];
+  const open = isProved(report)
+    ? dependencies.filter(({ status }) => status === 'not-compared')
+    : [];
   const isInputOpen = open.some(({ role, give }) => give === 'input' || role === 'file');
   const subject = open.some(({ give }) => give === 'input') ? 'Input' : 'Linked files';
   const isRow = verdict === 'verified' && singleRowOf(report) !== null;
@@ -174,7 +176,7 @@ function verdictPanel(report: VerifyReport, advice: Remedies): HTMLElement {
     'section',
     { className: `verdict ${isPublic ? 'development' : verdict}`, tabIndex: -1 },
     isPublic ? element('p', {}, element('strong', {}, developmentSentence)) : null,
-    element('h2', {}, hasFailed ? 'VERIFIED: failed' : verdictWords[verdict]),
+    element('h2', {}, verdictWords[verdict] + (failureText === null ? '' : `: ${failureText}`)),
     lead === null ? null : element('p', {}, lead),
     note === null ? null : hint(note),
     isInputOpen

@@ -9,11 +9,16 @@ from typing import NoReturn
 
 from .errors import AnwansiError, printable
 from .proved import ProvedRange, ProvedRows
-from .verifier import Report, Verdict, verify
+from .verifier import Report, Verdict, failure_text, verify
 
 # The exit codes of `anwansi verify`.
 UNEXPECTED, USAGE, NOT_FOUND, INTERRUPTED, UNREAD = 1, 2, 3, 130, 141
-VERDICT_CODES = {Verdict.VERIFIED: 0, Verdict.REFUTED: 4, Verdict.CANNOT_TELL: 5}
+VERDICT_CODES = {
+    Verdict.VERIFIED: 0,
+    Verdict.REFUTED: 4,
+    Verdict.CANNOT_TELL: 5,
+    Verdict.FAILURE_PROVED: 8,
+}
 NOT_FOUND_ERRORS = ("RECEIPT_NOT_FOUND", "TRUST_NOT_FOUND")
 
 
@@ -34,7 +39,8 @@ def _parser() -> argparse.ArgumentParser:
         help="verify a receipt or a proof offline",
         description="Verify the receipt of an order or a transition, a proof or a statement. "
         "For a job's receipt, check only the signatures and lanes.",
-        epilog="Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell.",
+        epilog="Exit codes: 0 verified, 2 usage, 3 not found, 4 refuted, 5 cannot tell, "
+        "8 a failure or refusal is proved.",
         allow_abbrev=False,
     )
     command.add_argument("file", metavar="FILE", help="the receipt, proof or statement")
@@ -47,7 +53,8 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _lines(report: Report) -> Iterator[str]:
-    yield report.verdict.upper().replace("-", " ") + (": failed" if report.has_failed else "")
+    failure = failure_text(report.proved)
+    yield report.verdict.upper().replace("-", " ") if failure is None else f"PROVED: {failure}"
     for finding in report.findings:
         if finding.check != "row" or not report:
             yield f"  {finding.check:10} {finding.reason}"

@@ -8,7 +8,7 @@ from .checker.audit import StateProof
 from .checker.proofs import tagged
 from .checker.signed import SignedOutcome
 from .checker.statement import Statement
-from .checker.table import RowsProof
+from .checker.table import GROUP_WRITER, RowsProof
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,8 @@ class ProvedTransition:
     number: int
     version: int
     """The version that it started from."""
-    writer: bytes
+    writer: bytes | None
+    """None for a group, whose orders each have their own writer."""
     tag: int
     batch: bytes | None
     """The content id of its messages."""
@@ -170,7 +171,7 @@ def _transition(table: TableIdentity, proof: Any) -> ProvedTransition:
         is_order=proof.kind == "order",
         number=record.number,
         version=record.version,
-        writer=record.writer,
+        writer=None if record.writer == GROUP_WRITER else record.writer,
         tag=record.tag,
         batch=record.batch and record.batch.cid,
         program=record.program,

@@ -57,6 +57,8 @@ _ENVELOPE = values.Type(
 
 class Verdict(StrEnum):
     VERIFIED = "verified"
+    FAILURE_PROVED = "failure-proved"
+    """The file has passed every check, and proves that something failed or was refused."""
     REFUTED = "refuted"
     CANNOT_TELL = "cannot-tell"
 
@@ -81,7 +83,7 @@ class SignedBlock:
 
 @dataclass(frozen=True)
 class Report:
-    """The verdict on a file. Only a verified file has `proved`, `block` and `warnings`."""
+    """The verdict on a file. Only one that passes every check has `proved` and `block`."""
 
     verdict: Verdict
     findings: tuple[Finding, ...]
@@ -92,14 +94,11 @@ class Report:
 
     @property
     def has_failed(self) -> bool:
-        """Whether the file proves a failure, or the refusal of a transaction or signed request."""
-        if isinstance(self.proved, ProvedOutcome):
-            cause, request = self.proved.cause, self.proved.request
-            return cause is not None or (request is not None and request.status != "done")
-        return isinstance(self.proved, ProvedTransition) and self.proved.failure is not None
+        """Whether the file proves that something failed or was refused."""
+        return self.verdict is Verdict.FAILURE_PROVED
 
     def __bool__(self) -> bool:
-        """True only if verified, so that `if verify(...)` is safe."""
+        """False for a proved failure too, so that `if verify(...)` is safe."""
         return self.verdict is Verdict.VERIFIED
 
 
@@ -175,7 +174,24 @@ def _report(data: bytes, checkpoint: Any) -> Report:
     final = states[0].carried.final
     block = SignedBlock(final.network, final.height, final.timeMs)
     unique_warnings = tuple(dict.fromkeys(warnings))
-    return Report(Verdict.VERIFIED, _typed(findings), proved, block, unique_warnings)
+    result = Verdict.VERIFIED if failure_text(proved) is None else Verdict.FAILURE_PROVED
+    return Report(result, _typed(findings), proved, block, unique_warnings)
+
+
+def failure_text(proved: Proved | None) -> str | None:
+    """What failed or was refused, as a clause; None if all of it happened."""
+    if isinstance(proved, ProvedOutcome):
+        if proved.cause is not None:
+            return f"the transaction {'was refused' if proved.cause == 'refused' else 'failed'}"
+        if proved.request is not None and proved.request.status != "done":
+            has_failed = proved.request.status == "failed"
+            return f"the signed request {'failed' if has_failed else 'was refused'}"
+    if isinstance(proved, ProvedTransition):
+        if proved.failure is not None:
+            return f"the {'order' if proved.is_order else 'transition'} failed"
+        if proved.refused > 0:
+            return f"{proved.refused} of {proved.messages} messages had no effect"
+    return None
 
 
 def _job_findings(data: bytes, checkpoint: Any) -> list[Any]:

@@ -3,7 +3,6 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { developmentSentence } from '../../../protocol/receipt/signers.ts';
-import type { AuditVerdict } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import { tableLines } from '../../engines/sql/format.ts';
 import type { SqlResult } from '../../engines/sql/result.ts';
@@ -11,7 +10,7 @@ import { reportDocument } from '../../verifier/document.ts';
 import type { Fact, ReportFinding } from '../../verifier/evidence.ts';
 import { inputNoiseText } from '../../verifier/jobs/input-noise.ts';
 import type { ComparedOutput } from '../../verifier/jobs/job-fields.ts';
-import { remainingWarnings } from '../../verifier/report.ts';
+import { isProved, remainingWarnings } from '../../verifier/report.ts';
 import type { VerifyReport } from '../../verifier/verify.ts';
 import { exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
@@ -44,9 +43,10 @@ export function printReport(
   output.result({ ...reportDocument(report, out), ...more }, lines.join('\n'), true);
 }
 
-export function verdictCode({ verdict }: { readonly verdict: AuditVerdict }): number {
+export function verdictCode({ verdict }: Pick<VerifyReport, 'verdict'>): number {
   return {
     verified: exitCodes.done,
+    'failure-proved': exitCodes.jobFailed,
     refuted: exitCodes.refuted,
     'cannot-tell': exitCodes.inconclusive,
   }[verdict];
@@ -62,7 +62,7 @@ function chainLines(
     ...bodyLines(step, at === 0 ? out : null, output),
     ...step.display.assumptions,
     // For a verified chain, the warnings of all steps are printed at the end instead.
-    ...(verdict === 'verified' ? [] : remainingWarnings(step)),
+    ...(isProved({ verdict }) ? [] : remainingWarnings(step)),
     row('job', step.audit.jobId === null ? 'unknown' : hex(step.audit.jobId)),
     '',
   ]);
@@ -179,9 +179,10 @@ function remedyLines({ code }: VerifyReport): readonly string[] {
 }
 
 /** Formats the verdict. The word VERIFIED appears only if the report is verified. */
-function verdictLine({ verdict, code, title, hasFailed }: VerifyReport): string {
+function verdictLine({ verdict, code, title, failureText }: VerifyReport): string {
   const about = title === '' ? '' : ` ${withoutVerdict(title)}`;
-  if (verdict === 'verified') return `VERIFIED${hasFailed ? ': failed' : ''}${about}`;
+  if (verdict === 'verified') return `VERIFIED${about}`;
+  if (verdict === 'failure-proved') return `PROVED: ${failureText} (${about.trimStart()})`;
   return `${verdict === 'refuted' ? 'REFUTED' : 'CANNOT TELL'}${about}: ${code}`;
 }
 

@@ -13,6 +13,7 @@
  */
 import { isNumberedForm, programForm } from '../../../protocol/input/form.ts';
 import { fuelCallMax } from '../../../protocol/params.ts';
+import { oneLine } from '../../base/text.ts';
 import { programInput } from '../../engines/reader/program-input.ts';
 import { daySeconds, timeText } from '../../engines/wasi/clock.ts';
 import {
@@ -23,7 +24,8 @@ import {
   memoryMiBRange,
   programOrigin,
 } from '../../engines/wasi/origin.ts';
-import { inputCautions, submitterWarning } from '../jobs/input-cautions.ts';
+import type { Caution } from '../evidence.ts';
+import { inputCautions } from '../jobs/input-cautions.ts';
 import type { InputOpener } from '../jobs/job-copies.ts';
 import {
   describeProgram,
@@ -95,7 +97,7 @@ export const openCommandInput: InputOpener = async (program, files) => {
 export async function commandCautions(
   command: ProvedCommand,
   host: VerifyHost,
-): Promise<readonly string[]> {
+): Promise<readonly Caution[]> {
   const cut = await cutWarning(command, host);
   return [
     ...settingCautions(command),
@@ -142,7 +144,7 @@ function settingCautions({
 const cutNotChecked =
   'This verifier cannot run the program, so it did not check whether the result depends on how the input was cut.';
 
-async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<string | null> {
+async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<Caution | null> {
   const {
     work,
     setting,
@@ -176,7 +178,8 @@ async function cutWarning(command: ProvedCommand, host: VerifyHost): Promise<str
       sandbox,
       limits,
     });
-    return isSkipped ? cutNotChecked : warning && submitterWarning(warning);
+    if (isSkipped) return cutNotChecked;
+    return warning === null ? null : { contradiction: oneLine(warning) };
   } finally {
     if (programPath !== undefined) await executor!.files.remove(programPath);
   }

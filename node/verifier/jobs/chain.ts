@@ -71,7 +71,7 @@ export async function chainEvidence(
   const hasOtherTables = steps.some(
     (step) => step.fromPrevious.length > 0 && step.fromPrevious.length < tableNames(step).length,
   );
-  const { result, hasFailed } = steps.at(-1)!;
+  const { result, failureText } = steps.at(-1)!;
   return {
     fields: { kind: 'chain', steps, proved: assurances && { bound: chainBound(assurances) } },
     title: assurances
@@ -85,7 +85,7 @@ export async function chainEvidence(
     outcome: assurances && {
       summary: `Each job ran on the outputs of the previous one${hasOtherTables ? ', and a query also read other tables' : ''}.`,
       result,
-      hasFailed,
+      failure: failureText ?? undefined,
       warnings: linked.flatMap(({ outcome }) => outcome!.warnings ?? []),
     },
     notes: steps.flatMap(({ notes }) => notes),

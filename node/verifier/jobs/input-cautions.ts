@@ -8,6 +8,7 @@ import { counted, oneLine, utf8Text } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
 import { checkParameters } from '../../program/input.ts';
 import { countItems } from '../../program/measure.ts';
+import type { Caution } from '../evidence.ts';
 import type { VerifyHost } from '../request.ts';
 import type { InputComparison } from './job-copies.ts';
 
@@ -22,21 +23,22 @@ export function submitterWarning(text: string): string {
 export function inputCautions(
   work: FoldWork,
   { matched, isEarlierReader }: InputComparison,
-): readonly string[] {
-  const cautions = (matched?.notes ?? []).map(submitterWarning);
+): readonly Caution[] {
+  const cautions: Caution[] = (matched?.notes ?? []).map(submitterWarning);
   if (isEarlierReader)
-    cautions.push(
-      'Your input matches only as earlier releases read it, which could mistake the number 1.125 for 1125, or HTML for a table. The current version refuses the input or reads it differently.',
-    );
+    cautions.push({
+      contradiction:
+        'your input matches only as earlier releases read it, which could mistake the number 1.125 for 1125, or HTML for a table; the current version refuses the input or reads it differently',
+    });
   const options = readingOptions(work);
   if (options.length > 0)
     cautions.push(
       `The submitter chose how the input is read, with ${options.join(' and ')} in the parameters. That can leave out rows or change values.`,
     );
   if (matched !== undefined && !sameBytes(matched.parameters, work.parameters))
-    cautions.push(
-      `The job's parameters do not fit your input, for which Anwansi would have used ${oneLine(new TextDecoder().decode(matched.parameters))}.`,
-    );
+    cautions.push({
+      contradiction: `the job's parameters do not fit your input, for which Anwansi would have used ${oneLine(new TextDecoder().decode(matched.parameters))}`,
+    });
   return cautions;
 }
 
@@ -68,26 +70,31 @@ function readingOptions({ program, parameters }: FoldWork): readonly string[] {
 export async function countCautions(
   { question, work }: Audit,
   { stepExecutor, signal }: VerifyHost,
-): Promise<readonly string[]> {
+): Promise<readonly Caution[]> {
   const { root, items } = question!.input;
   const { program, parameters } = work!;
   if (root !== null)
     return readModule(program).exports.some(({ name }) => name === 'anw_count')
-      ? ['The program makes its own items, but the job ran on items from the submitter instead.']
+      ? [
+          {
+            contradiction:
+              'the program makes its own items, but the job ran on items from the submitter instead',
+          },
+        ]
       : [];
   const executor = await stepExecutor();
   const programPath = await executor.files.write(program);
-  const ran = `The job ran ${counted(items, 'item')}`;
+  const ran = `the job ran ${counted(items, 'item')}`;
   try {
     const count = await countItems({ executor, programPath, parameters, signal });
     if (count === items) return [];
-    return [
-      `${ran}, but its parameters call for ${counted(count, 'item')}. The result is not the answer for these parameters.`,
-    ];
+    const contradiction = `${ran}, but its parameters call for ${counted(count, 'item')}, so the result is not the answer for these parameters`;
+    return [{ contradiction }];
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof ClientError)) throw error;
-    return [`${ran}, and the program did not confirm that number: ${oneLine(error.message)}.`];
+    const contradiction = `${ran}, and the program did not confirm that number: ${oneLine(error.message)}`;
+    return [{ contradiction }];
   } finally {
     await executor.files.remove(programPath);
   }

@@ -7,7 +7,7 @@ import type { Finding } from '../../../protocol/receipt/verdict.ts';
 import { oneLine } from '../../base/text.ts';
 import type { SqlResult } from '../../engines/sql/result.ts';
 import { commandRows } from '../../engines/wasi/rows.ts';
-import type { CopyComparison, Dependency, Fact } from '../evidence.ts';
+import type { Caution, CopyComparison, Dependency, Fact } from '../evidence.ts';
 import type { CopyRole } from '../kinds.ts';
 import type { VerifyRequest } from '../request.ts';
 import { dateText } from '../text.ts';
@@ -44,9 +44,9 @@ export type JobDescription<Fields> = InputComparison &
     readonly fields?: (audit: Audit) => Fields;
     /** Adds the engine's own checks to those of the audit. */
     readonly findings?: (audited: readonly Finding[]) => readonly Finding[];
-    readonly warnings?: readonly string[];
+    readonly warnings?: readonly Caution[];
     /** Further warnings. It may run the program, so it is called only if the audit has verified a result. */
-    readonly cautions?: (work: FoldWork, question: Question) => Promise<readonly string[]>;
+    readonly cautions?: (work: FoldWork, question: Question) => Promise<readonly Caution[]>;
     readonly resultRows?: (result: Uint8Array) => SqlResult | null;
     /** The result is the input of a later stage, so it is not shown as files. */
     readonly isIntermediate?: boolean;

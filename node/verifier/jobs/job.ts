@@ -20,7 +20,7 @@ import { findingOf } from '../../../protocol/receipt/verdict.ts';
 import { readEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { summedFiles } from '../../program/kept-outputs.ts';
 import { hasFiles } from '../../program/output.ts';
-import type { FileEvidence, ProvedOutcome } from '../evidence.ts';
+import type { Caution, FileEvidence, ProvedOutcome } from '../evidence.ts';
 import type { VerifyRequest } from '../request.ts';
 import { sentence } from '../text.ts';
 import { type EngineFields, jobDescribers, noEngineFields, stagedEvidence } from './describers.ts';
@@ -84,7 +84,7 @@ async function jobEvidence(
           ...((await described.cautions?.(audit.work!, audit.question!)) ?? []),
         ]
       : [];
-  const warnings = (): readonly string[] => [
+  const warnings = (): readonly Caution[] => [
     ...overlapWarnings(bytes, audit),
     ...(described.warnings ?? []),
     ...side.cautions,
@@ -153,7 +153,7 @@ function provedJob(
 
 function jobOutcome(
   { result, failure, findings }: Conclusion,
-  warnings: readonly string[],
+  warnings: readonly Caution[],
 ): ProvedOutcome {
   const found = (name: string) => findings.find(({ check }) => check === name)?.because;
   const rerun = found('reexecution');
@@ -166,7 +166,7 @@ function jobOutcome(
   return {
     summary:
       failure === null ? `The program cannot show the result of this job (${why}).` : sentence(why),
-    hasFailed: failure !== null,
+    failure: failure === null ? 'the job has no result' : 'the job failed',
     facts: [{ name: 'result', text: `none: ${why}` }, ...facts],
     warnings,
   };

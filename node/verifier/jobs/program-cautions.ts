@@ -4,6 +4,7 @@ import type { FoldWork } from '../../../protocol/receipt/job/audit.ts';
 import { identify } from '../../../protocol/receipt/job/question.ts';
 import { programInput } from '../../engines/reader/program-input.ts';
 import { programOutput } from '../../program/output.ts';
+import type { Caution } from '../evidence.ts';
 import type { VerifyRequest } from '../request.ts';
 import { pageFiles } from '../tables/input.ts';
 import { inputCautions, parameterCautions } from './input-cautions.ts';
@@ -22,7 +23,7 @@ export type ProvedProgram = {
 export async function programCautions(
   job: ProvedProgram,
   request: VerifyRequest,
-): Promise<readonly string[]> {
+): Promise<readonly Caution[]> {
   const { work, compared } = job;
   return [
     ...parameterCautions(work),
@@ -35,7 +36,7 @@ export async function programCautions(
 async function lawCautions(
   { work, copies, compared }: ProvedProgram,
   { copies: own, host }: VerifyRequest,
-): Promise<readonly string[]> {
+): Promise<readonly Caution[]> {
   const { program, parameters } = work;
   const isGenerated = copies.work!.items === 0;
   const isCompared = own.program !== undefined && (isGenerated || compared.input.status === 'same');
@@ -53,7 +54,6 @@ async function lawCautions(
     host.signal,
   );
   if (law === null) return isTested ? [] : [notChecked];
-  return [
-    `The program breaks a law (${law}), so the submitter could change the result by grouping the items differently.`,
-  ];
+  const contradiction = `the program breaks a law (${law}), so the submitter could change the result by grouping the items differently`;
+  return [{ contradiction }];
 }

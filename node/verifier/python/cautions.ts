@@ -10,6 +10,7 @@ import { isImportPath, sourceVariable } from '../../engines/python/release.ts';
 import { commandName } from '../../engines/python/script-layout.ts';
 import { standardModules } from '../../engines/python/standard-modules.ts';
 import { type CommandCall, commandCall, type SideFile } from '../../engines/wasi/origin.ts';
+import type { Caution } from '../evidence.ts';
 import { commandCautions } from '../exec/command.ts';
 import { submitterWarning } from '../jobs/input-cautions.ts';
 import { movedFileCautions } from '../jobs/linked-files.ts';
@@ -30,7 +31,7 @@ export async function pythonCautions(
   recipe: ScriptRecipe | RecipeInputs,
   job: ProvedPython,
   request: VerifyRequest,
-): Promise<readonly string[]> {
+): Promise<readonly Caution[]> {
   const { work, program, source, copies, compared } = job;
   if (!('summary' in recipe))
     return [

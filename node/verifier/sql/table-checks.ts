@@ -21,6 +21,7 @@ import { findNode, isCall } from '../../engines/sql/planner/syntax.ts';
 import type { SqlTable } from '../../engines/sql/table.ts';
 import type { VersionedQuery } from '../../engines/sql/versions.ts';
 import { fewNotes, type InputFile } from '../../program/input.ts';
+import type { Caution } from '../evidence.ts';
 import { fewNames, namedPaths } from '../text.ts';
 import { commandCaution } from './cautions.ts';
 
@@ -45,7 +46,7 @@ export type TableChecks = {
   /** The warnings about columns, as the command words them. They are among the cautions too. */
   readonly warnings?: readonly string[];
   readonly findings: readonly Finding[];
-  readonly cautions: readonly string[];
+  readonly cautions: readonly Caution[];
 };
 
 /** @param rowOrder - Null for a single job, whose input is the first table. */
@@ -128,7 +129,7 @@ function repeatedPathCautions(files: readonly InputFile[]): readonly string[] {
 }
 
 /** The reader expects a table to consist of exactly the files that its name selects, if it selects any. */
-function addedFileCautions(table: CheckedTable): readonly string[] {
+function addedFileCautions(table: CheckedTable): readonly Caution[] {
   const named = new Set(table.named.map(({ path }) => path));
   const files = table.match?.files ?? [];
   if (files.length > 1 && isScattered(table.name, table.named))
@@ -145,8 +146,9 @@ function addedFileCautions(table: CheckedTable): readonly string[] {
     added.length > 0 &&
       (isSelected || added.length < files.length) &&
       `The submitter added ${fewNames(added.map(({ path }) => path))} to the table ${oneLine(table.name)}, besides the files of that name.`,
-    omitted.length > 0 &&
-      `The submitter left ${fewNames(omitted)} out of the table ${oneLine(table.name)}.`,
+    omitted.length > 0 && {
+      contradiction: `the submitter left ${fewNames(omitted)} out of the table ${oneLine(table.name)}`,
+    },
   ].filter((caution) => caution !== false);
 }
 

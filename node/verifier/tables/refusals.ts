@@ -1,9 +1,9 @@
 /** Decides what a file shows about refused messages. A receipt has their number, but no replies. */
 
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
-import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { ProvedOfTable } from '../../../protocol/receipt/table/released.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
+import { counted } from '../../base/text.ts';
 
 type ProvedBatch = Extract<ProvedOfTable, { kind: 'transition' | 'outcome' }>;
 
@@ -19,22 +19,8 @@ export function mayHaveTransactions({ record, order }: ProvedBatch): boolean {
   return order === undefined ? isGroup(record) && formatOf(record) === 2 : Boolean(order.outcomes);
 }
 
-export function isAllRefused({ outcome, messages, refused }: TransitionRecord): boolean {
-  return outcome.kind === 'done' && refused > 0 && refused >= messages;
-}
-
-function refusedText(proved: ProvedBatch): string {
-  const count = `${proved.record.refused} of ${proved.record.messages} messages had no effect`;
-  return proved.kind === 'transition' && mayHaveTransactions(proved)
-    ? `${count}; ${advice}`
-    : count;
-}
-
-/** Why the receipt of a batch that did not fail is not a success; null if it is one. */
-export function successObjection(proved: ProvedBatch): string | null {
-  const { record } = proved;
-  const hasRefusedTransaction = record.refused > 0 && mayHaveTransactions(proved);
-  return hasRefusedTransaction || isAllRefused(record) ? refusedText(proved) : null;
+export function refusedText({ record }: ProvedBatch): string {
+  return `${record.refused} of ${counted(record.messages, 'message')} had no effect`;
 }
 
 /** Why a file that proves no failure does not rule out a refusal; null if it does. */

@@ -52,10 +52,8 @@ export function controlFacts(
 
 export function tableAccounts(proved: TaggedProof): readonly AccountInRole[] {
   if ('head' in proved) return [{ role: 'owner', key: proved.head.owner }];
-  return [
-    { role: 'owner', key: proved.record.owner },
-    { role: 'writer', key: proved.record.writer },
-  ];
+  const owner = { role: 'owner', key: proved.record.owner } as const;
+  return isGroup(proved.record) ? [owner] : [owner, { role: 'writer', key: proved.record.writer }];
 }
 
 export function outcomeFacts(
@@ -203,7 +201,7 @@ function requestWithoutEffect(request: SignedOutcome, reply: string): ReportedEn
   return {
     title: `signed request ${repeated ? 'repeated' : 'without effect'}`,
     summary: `This message is ${what}. The request had no effect, and is used up.`,
-    hasFailed: true,
+    failure: `the signed request ${status === 'failed' ? 'failed' : 'was refused'}`,
     texts: { outcome: `no effect: ${what}`, reason: JSON.stringify(reason), signer },
   };
 }
@@ -213,7 +211,7 @@ function endOfMessage({ cause, refusal, reply, request }: ProvedAs<'outcome'>): 
     return {
       title: 'transaction without effect',
       summary: `This message did not change the table, because ${causeTexts[cause]}.`,
-      hasFailed: true,
+      failure: `the transaction ${cause === 'refused' ? 'was refused' : 'failed'}`,
       texts: { outcome: `no effect: ${causeTexts[cause]}`, reason: JSON.stringify(refusal) },
     };
   if (request && (request.status !== 'done' || request.repeated))

@@ -42,7 +42,7 @@ import { stateParts } from '../state.ts';
 import { sentence } from '../text.ts';
 import { oneBatch } from './batch.ts';
 import { messagesIn } from './json-file.ts';
-import { type BatchRequests, isAllRefused } from './refusals.ts';
+import { type BatchRequests, refusedText } from './refusals.ts';
 import {
   controlFacts,
   idText,
@@ -262,10 +262,11 @@ function tableOutcome(
   const { record, order } = proved;
   const isOrder = order !== undefined && (order.count > 1 || isTransacted);
   const title = isOrder ? orderText(record, order) : `transition ${record.number}`;
-  if (isAllRefused(record)) {
-    const summary = 'The network ran this batch, but every message was refused or failed.';
-    return { title: `${title}, in which no message succeeded`, summary, facts };
+  if (!hasFailed && record.refused > 0) {
+    const summary = `The network ran this batch in version ${record.version + 1}, but ${refusedText(proved)}.`;
+    return { title, summary, failure: refusedText(proved), facts };
   }
+  const failure = hasFailed ? `the ${isOrder ? 'order' : 'transition'} failed` : undefined;
   if (isOrder) {
     const done = isTransacted
       ? 'ran these transactions, each with its own outcome'
@@ -273,7 +274,7 @@ function tableOutcome(
     const summary = hasFailed
       ? 'The order failed, so it did not change the table.'
       : `The network ${done}, in version ${record.version + 1}.`;
-    return { title, summary, hasFailed, facts };
+    return { title, summary, failure, facts };
   }
   const bulk = isConversion(record)
     ? 'converted the table to format 2 with the same rows'
@@ -282,5 +283,5 @@ function tableOutcome(
   const summary = hasFailed
     ? 'The transition failed, so the table did not change.'
     : `The network ${applied}, which created version ${record.version + 1}.`;
-  return { title, summary, hasFailed, facts };
+  return { title, summary, failure, facts };
 }

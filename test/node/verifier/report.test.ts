@@ -64,7 +64,6 @@ const honest: Evidence = {
   outcome: {
     title: 'proved',
     summary: 'It is 42.',
-    hasFailed: true,
     facts: [proved],
     result,
     warnings: ['Beware.'],
@@ -92,6 +91,29 @@ const withheld = {
   history: null,
 };
 
+test('a proved failure has its own verdict, unless a check fails', () => {
+  const outcome = { ...honest.outcome!, failure: 'the job failed' };
+  expect(report({ outcome })).toMatchObject({
+    verdict: 'failure-proved',
+    code: null,
+    hasFailed: true,
+    failureText: 'the job failed',
+    proved: { value: 42 },
+  });
+  const findings = [finding('failed', 'AUDIT_DRAW')];
+  expect(report({ outcome, findings })).toMatchObject({ ...withheld, verdict: 'refuted' });
+});
+
+test('a caution that contradicts the result withholds it', () => {
+  const warnings = ['Beware.', { contradiction: 'it depends on the cut' }];
+  expect(report({ outcome: { ...honest.outcome!, warnings } })).toMatchObject({
+    ...withheld,
+    verdict: 'cannot-tell',
+    code: 'AUDIT_CONTRADICTED',
+    reason: 'it depends on the cut',
+  });
+});
+
 test('a verified file shows what it proves, with its assumptions and warnings', () => {
   const assumptions = [expect.stringMatching(/\b(lie|colluded)\b/)];
   expect(report({})).toMatchObject({
@@ -101,7 +123,7 @@ test('a verified file shows what it proves, with its assumptions and warnings', 
     proved: { value: 42 },
     title: 'proved',
     summary: 'It is 42.',
-    hasFailed: true,
+    hasFailed: false,
     result,
     facts: [asked, proved],
     dependencies: [],

@@ -36,6 +36,7 @@ test.each(requestCases.map(([, request], at) => [at + 1, request] as const))(
     const proved = Object(reportDocument(report).proved);
     expect([proved.cause, proved.request ?? null]).toEqual([null, request]);
     expect(report.hasFailed).toBe(status !== 'done');
+    expect(report.verdict).toBe(status === 'done' ? 'verified' : 'failure-proved');
     expect(report.title.includes('applied')).toBe(status === 'done' && !repeated);
     expect(
       JSON.stringify([report.findings, report.facts, report.summary]).includes('applied'),
@@ -57,6 +58,18 @@ test('a receipt says that it cannot show the outcome of a request', async () => 
     expect(code).toBeNull();
     expect(JSON.stringify(facts)).toContain('cannot show the outcome of a signed request');
   }
+});
+
+test('the receipt of a group names no writer, and meets no requirement of one', async () => {
+  const ofOrder = await verify(all.receipt, { trust });
+  const [owner, writer] = ofOrder.submitters;
+  expect(writer!.role).toBe('submitter');
+  const ofGroup = await verify(all.transition, { trust });
+  expect(ofGroup.submitters).toEqual([owner]);
+  expect(ofGroup.facts.map(({ name }) => name)).not.toContain('writer');
+  expect(reportDocument(ofGroup).proved).toMatchObject({ record: { writer: null } });
+  const required = await verify(all.transition, { trust, submitter: owner!.key });
+  expect(required.code).toBe('AUDIT_OTHER_SUBMITTER');
 });
 
 const good = requestWith({ reply: 1 });
@@ -86,11 +99,14 @@ const overdraft = { cents: 1_000, kind: 'transfer', to: 'other' };
 
 test.each([
   ['no', [deposit], both],
-  ['one', [deposit, overdraft], 'success'],
+  ['one', [deposit, overdraft], ''],
   ['every', [overdraft, overdraft], ''],
 ])('a batch for `step` in which %s message was refused', async (which, messages, expected) => {
   const { receipt, transition } = step(messages);
   expect([await met(receipt), await met(transition)]).toEqual([expected, expected]);
-  const { title } = await verify(receipt, { trust });
-  expect(title.includes('no message succeeded')).toBe(which === 'every');
+  const { verdict, failureText } = await verify(receipt, { trust });
+  expect(verdict).toBe(which === 'no' ? 'verified' : 'failure-proved');
+  expect(failureText).toBe(
+    which === 'no' ? null : `${which === 'one' ? 1 : 2} of 2 messages had no effect`,
+  );
 });
