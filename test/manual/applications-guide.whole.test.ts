@@ -117,10 +117,13 @@ test('the proof of a transaction is saved, also for a refusal', async () => {
   const pay = 'call shop pay {"from":"ama","to":"ama","cents":CENTS} --receipt';
   expect((await table(`${pay.replace('CENTS', '1')} paid.proof`)).exitCode).toBe(0);
   expect((await table(`${pay.replace('CENTS', '99999')} refused.proof`)).exitCode).toBe(8);
-  const verify = async (name: string) =>
-    (await terminal.run(`anwansi verify ${name}.proof --trust dev`)).out;
-  expect(await verify('paid')).toMatch(/"cents":1,"from":"ama".*VERIFIED transaction applied/s);
-  expect(await verify('refused')).toMatch(/not-enough-money.*VERIFIED: failed/s);
+  const verify = (name: string) => terminal.run(`anwansi verify ${name}.proof --trust dev`);
+  const paid = await verify('paid');
+  expect(paid.out).toMatch(/"cents":1,"from":"ama".*VERIFIED transaction applied/s);
+  const refused = await verify('refused');
+  expect(refused.out).toMatch(/not-enough-money.*PROVED: the transaction was refused/s);
+  expect(refused.out).not.toContain('VERIFIED');
+  expect([paid.exitCode, refused.exitCode]).toEqual([0, 8]);
   const { document } = await table(`${pay.replace('CENTS', '1')} missing/a.proof --json`);
   expect(document.errors).toMatchObject([{ mayBeApplied: false }]);
 });

@@ -176,8 +176,8 @@ test('a failed job has a receipt, which verifies as failed', async () => {
   expect(document.data).toMatchObject({ state: 'failed', result: null });
   const { exitCode, out } = await here(['verify', document.data.receipt.file, '--trust', 'dev']);
   expect({ exitCode, last: out.trimEnd().split('\n').at(-1) }).toEqual({
-    exitCode: 0,
-    last: `VERIFIED: failed job ${document.data.job}`,
+    exitCode: 8,
+    last: `PROVED: the job failed (job ${document.data.job})`,
   });
   expect(out).toContain('trap in item 0 of the job, counted from 0, in subtask 0');
 });
@@ -296,9 +296,9 @@ test('exactly enough fuel settles; one unit less fails the job, and its receipt 
   // Both lanes fail at their first item, and each of those items counts its full fuel limit.
   expect(BigInt(data.fuel.mapFuel)).toBeGreaterThanOrEqual(2n * (most - 1n));
   const { exitCode, out } = await here(['verify', data.receipt.file, '--trust', 'dev']);
-  expect(exitCode).toBe(0);
+  expect(exitCode).toBe(8);
   expect(out).toContain('out-of-fuel in item 0 of the job, counted from 0, in subtask 0');
-  expect(out.trimEnd().split('\n').at(-1)).toBe(`VERIFIED: failed job ${data.job}`);
+  expect(out.trimEnd().split('\n').at(-1)).toBe(`PROVED: the job failed (job ${data.job})`);
 });
 
 test('through a node, a job that ran out of fuel is shown with its item and the remedy', async () => {

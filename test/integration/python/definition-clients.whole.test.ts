@@ -139,7 +139,7 @@ describe('the tracker', () => {
     const unsigned = await site.tracker.pay.attempt('I1');
     expect(unsigned).toMatchObject({ refusal: 'forbidden' });
     for (const proof of [await unsigned.prove(), saved('handover-refused.proof')])
-      expect(await reportOf(proof)).toMatchObject({ verdict: 'verified', hasFailed: true });
+      expect(await reportOf(proof)).toMatchObject({ verdict: 'failure-proved', hasFailed: true });
   });
 
   test('answers a reader who has no account and may not write', async () => {

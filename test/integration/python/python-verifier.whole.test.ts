@@ -291,7 +291,7 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
     for (const [at, [, request]] of requestCases.entries()) {
       const { text, report } = results[at]!;
       expect(report!.proved).toMatchObject({ request });
-      expect(text.startsWith('VERIFIED: failed')).toBe(
+      expect(text.startsWith('PROVED: the signed request')).toBe(
         request !== null && request.status !== 'done',
       );
       expect(text.includes('count it twice')).toBe(request?.status === 'done' && request.repeated);

@@ -340,9 +340,10 @@ test('one outcome is proved from the receipt of its order, even once the state h
   expect((await done('table log diplomas --order order --position 2 --proof no.proof')).out).toBe(
     'position 2 in version 2: ["ama/100",3]\nno effect (refused): "already issued"\n',
   );
-  expect((await done('verify no.proof --trust dev --reexecute 1')).out).toMatch(
-    /was run again.*VERIFIED: failed transaction without effect in version 2/s,
-  );
+  expect(await anwansi('verify no.proof --trust dev --reexecute 1')).toMatchObject({
+    exitCode: 8,
+    out: expect.stringMatching(/was run again.*PROVED: the transaction was refused/s),
+  });
   expect(await codeOf('attest no.proof --abi string,uint64')).toBe('ATTEST_KIND');
   expect(await codeOf('table log diplomas --position 2')).toBe('USAGE');
 });

@@ -39,7 +39,7 @@ test('a job without input has its result and parameters in the JSON document', a
 
 test('a failed job is verified, but has no output to compare', async () => {
   expect(await report('failed.receipt')).toMatchObject({
-    verdict: 'verified',
+    verdict: 'failure-proved',
     hasFailed: true,
     result: null,
   });

@@ -577,7 +577,7 @@ describe('single cases', () => {
 
   test('files cannot pass for the outputs of a job without a result', async () => {
     expect(await report([read('failed.receipt')])).toMatchObject({
-      verdict: 'verified',
+      verdict: 'failure-proved',
       hasFailed: true,
     });
     expect((await report([read('failed.receipt'), { output: logs }])).code).toBe(

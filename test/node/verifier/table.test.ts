@@ -48,7 +48,7 @@ test.each([
 
 test('a failed transition is verified as a failure', async () => {
   expect(await report('failed-transition.receipt')).toMatchObject({
-    verdict: 'verified',
+    verdict: 'failure-proved',
     hasFailed: true,
   });
 });

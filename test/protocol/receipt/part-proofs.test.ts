@@ -192,7 +192,7 @@ describe('the report', () => {
 
   test('of a refused message is a failure, although its order has succeeded', async () => {
     const found = await report(honest.refused);
-    expect(found).toMatchObject({ verdict: 'verified', hasFailed: true });
+    expect(found).toMatchObject({ verdict: 'failure-proved', hasFailed: true });
     expect(reportDocument(found).proved).toMatchObject({
       cause: 'refused',
       refusal: 'no',

@@ -218,7 +218,7 @@ export const choices: Choice[] = choicesOf<CommandOptions>(submit, [
   {
     name: 'a cut on which the result depends',
     fields: ['--cut'],
-    expect: 'caution',
+    expect: 'refused',
     says: /depends on where the input is cut/,
     honest: { program: constantGuest, input: { a: '1\n2\n3\n' } },
     chosen: { input: twoFiles },

@@ -61,7 +61,7 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
     {
       name: 'the grouping, for a program that breaks a law',
       fields: [],
-      expect: 'caution',
+      expect: 'refused',
       says: /breaks a law/,
       honest: combining(eightByteProgram('sum')),
       chosen: combining(eightByteProgram('average')),
@@ -108,7 +108,7 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
     {
       name: 'the reader of an earlier release',
       fields: [],
-      expect: 'caution',
+      expect: 'refused',
       says: /matches only as earlier releases read it/,
       honest: { ...withValue(weights, '', utf8('11111111')), input: weighing(3.5) },
       chosen: { input: weighing('3,5'), typedCells: false },
@@ -131,14 +131,14 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
     {
       name: 'leaving out a parameter that the input decides',
       fields: [],
-      expect: 'caution',
+      expect: 'refused',
       says: /would have used.*"digits":2/,
       chosen: { parameters: '{"column":2}' },
     },
     {
       name: 'the number of generated items',
       fields: [],
-      expect: 'caution',
+      expect: 'refused',
       says: /ran 1 item, but its parameters call for/,
       honest: primes,
       chosen: { parameters: '{"from":0,"to":100000000}' },
@@ -146,7 +146,7 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
     {
       name: 'own items instead of generated ones',
       fields: [],
-      expect: 'caution',
+      expect: 'refused',
       says: /makes its own items/,
       honest: primes,
       chosen: { items: ['1'] },

@@ -108,7 +108,7 @@ test('both verifiers agree on valid and forged table proofs, and on a wrong prog
     value: null,
   });
   expect(await told(honest.failed)).toMatch(
-    /key "a", message 1\n.*\nVERIFIED: failed transition 2\n$/s,
+    /key "a", message 1\n.*\nPROVED: the transition failed \(transition 2\)\n$/s,
   );
   expect(await told(forged[0]![1])).toMatch(/^(?!.*cents).*REFUTED: AUDIT_ROW\n$/s);
   const other = join(packageRoot, 'programs/jobs/primes/primes.wasm');
