@@ -26,7 +26,7 @@ export const webPackage = {
   ...definitionPackage,
   scripts: {
     ...definitionPackage.scripts,
-    dev: 'anwansi dev --program . --origin http://localhost:5173 --start "vite --port 5173 --strictPort"',
+    dev: 'anwansi dev --program . --origin http://localhost:5173 http://127.0.0.1:5173 --start "vite --port 5173 --strictPort"',
     'build:page': 'vite build',
   },
   dependencies: { ...definitionPackage.dependencies, react: '19.3.1', 'react-dom': '19.3.1' },

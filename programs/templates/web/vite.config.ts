@@ -18,5 +18,6 @@ export default defineConfig({
   plugins: [relay],
   // Anwansi is a link to a folder outside this project, which has no React of its own.
   resolve: { dedupe: ['react'] },
-  optimizeDeps: { include: ['anwansi/client', 'anwansi/hooks', 'anwansi/table'] },
+  // Vite does not notice an upgrade of a linked package, so `force` bundles it at each start.
+  optimizeDeps: { force: true, include: ['anwansi/client', 'anwansi/hooks', 'anwansi/table'] },
 });

@@ -1,28 +1,16 @@
 /** The components of the wallet. */
-import { RefusalError } from 'anwansi/client';
 import { useCall, useLive } from 'anwansi/hooks';
-import { type SubmitEvent, useEffect } from 'react';
-import { earlierRequest, send } from './requests.ts';
+import { type SubmitEvent, useState } from 'react';
+import { centsOf, money } from './money.ts';
+import { Notices } from './notices.tsx';
+import { send } from './requests.ts';
 import { signer } from './signer.ts';
 import { table } from './table.ts';
 
 const shownCountMax = 50;
 
-const money = (cents: number) =>
-  (cents / 100).toLocaleString('en', { style: 'currency', currency: 'EUR' });
-
 /** Anyone can choose any name, so a part of the id goes with it. */
 const shortId = (id: string) => id.slice(0, 8);
-
-function errorText(error: Error): string {
-  const isTooMuch = error instanceof RefusalError && error.refusal === 'not-enough-money';
-  return isTooMuch ? 'You do not have enough money.' : error.message;
-}
-
-function fieldsOf(event: SubmitEvent<HTMLFormElement>) {
-  event.preventDefault();
-  return Object.fromEntries(new FormData(event.currentTarget)) as Record<string, string>;
-}
 
 export function App() {
   const {
@@ -38,10 +26,10 @@ export function App() {
           The node has not sent a recent proof, so these balances may be out of date.
         </p>
       )}
-      {earlierRequest && <EarlierRequest />}
+      <Notices />
       <div>
         {isLoading && <p role="status">Loading…</p>}
-        <Problem error={error} />
+        <ReadError error={error} />
         {account === null && <JoinForm />}
         {account && (
           <>
@@ -60,40 +48,57 @@ export function App() {
   );
 }
 
-function Problem({ error }: { error: Error | null }) {
+function ReadError({ error }: { error: Error | null }) {
   return (
     error && (
-      <p className="problem" role="alert">
-        {errorText(error)}
-      </p>
+      <div className="problem" role="alert">
+        The accounts cannot be shown at the moment.
+        <details>{error.message}</details>
+      </div>
     )
   );
 }
 
-/** Without this message, a user who has reloaded the page might pay again. */
-function EarlierRequest() {
-  const { call, error, reply } = useCall(() => earlierRequest!.then(() => 'was applied.'));
-  useEffect(() => void call(), [call]);
-  return (
-    <p className="notice" role="status">
-      Your earlier request {error ? `has ended. ${errorText(error)}` : (reply ?? 'is pending…')}
+/** Runs one call at a time. Its result is shown until the user edits the form. */
+function useForm(run: (fields: Record<string, string>) => Promise<string>) {
+  const [isEdited, setEdited] = useState(false);
+  const { call, isPending, error, reply } = useCall(async (form: HTMLFormElement) => {
+    const fields = Object.fromEntries(new FormData(form)) as Record<string, string>;
+    const confirmation = await run(fields).finally(() => setEdited(false));
+    // A second click then finds an empty form.
+    form.reset();
+    return confirmation;
+  });
+  function onSubmit(event: SubmitEvent<HTMLFormElement>) {
+    event.preventDefault();
+    if (!isPending) void call(event.currentTarget);
+  }
+  const result = (
+    <p className={error ? 'result problem' : 'result'} role="status">
+      {!isEdited && (error?.message ?? reply)}
     </p>
   );
+  return { handlers: { onSubmit, onChange: () => setEdited(true) }, isPending, result };
 }
 
 function JoinForm() {
-  const { call, isPending, error } = useCall((name: string) => send(table.join, { name }));
+  const { handlers, isPending, result } = useForm(async (fields) => {
+    const name = fields.name!.trim();
+    if (name === '') throw new Error('Enter your name.');
+    await send(table.join, { name }, 'Your request for an account');
+    return 'Your account is open.';
+  });
   return (
-    <form onSubmit={(event) => call(fieldsOf(event).name!)}>
+    <form {...handlers}>
       <h2>Open an account</h2>
       <label>
         Your name
         <input name="name" required maxLength={20} autoComplete="nickname" />
       </label>
-      <button type="submit" disabled={isPending}>
+      <button type="submit" aria-disabled={isPending}>
         {isPending ? 'Opening…' : 'Open account'}
       </button>
-      <Problem error={error} />
+      {result}
       <p className="hint">
         Your key stays in this browser. If you clear its data, you lose the account.
       </p>
@@ -101,42 +106,57 @@ function JoinForm() {
   );
 }
 
-function useAccounts() {
-  return useLive(table.$rows.accounts.watchList, 'byName', { limit: shownCountMax });
+/** The first accounts whose names begin with `start`. */
+function useAccounts(start = '') {
+  const min = start.trim().toLowerCase();
+  const options = { min, max: `${min}\u{10ffff}`, limit: shownCountMax };
+  return useLive(table.$rows.accounts.watchList, 'byName', options);
 }
 
 function PaymentForm() {
-  const payees = useAccounts().value?.rows.filter(({ id }) => id !== signer.id) ?? [];
-  const { call, isPending, error, reply } = useCall(async (fields: Record<string, string>) => {
-    const cents = Math.round(Number(fields.amount) * 100);
-    await send(table.pay, { to: fields.to!, cents });
-    return `You paid ${money(cents)}.`;
+  const [search, setSearch] = useState('');
+  const { value: list, isLoading } = useAccounts(search);
+  const payees = new Map(list?.rows.map(({ id, value }) => [id, `${value.name} (${shortId(id)})`]));
+  payees.delete(signer.id);
+  const { handlers, isPending, result } = useForm(async ({ to = '', amount = '' }) => {
+    const cents = centsOf(amount);
+    if (!cents)
+      throw new Error('Nothing was paid. Enter an amount such as 12.50, up to 999999999.');
+    const payment = `${money(cents)} to ${payees.get(to)}`;
+    await send(table.pay, { to, cents }, `Your payment of ${payment}`);
+    return `You paid ${payment}.`;
   });
   return (
-    <form onSubmit={(event) => call(fieldsOf(event))}>
+    <form {...handlers} onReset={() => setSearch('')}>
       <h2>Send money</h2>
+      <label>
+        Search by name
+        <input type="search" maxLength={20} onChange={({ target }) => setSearch(target.value)} />
+      </label>
       <label>
         Recipient
         <select name="to" required defaultValue="">
-          <option value="">Choose an account</option>
-          {payees.map(({ id, value }) => (
+          <option value="">
+            {isLoading || payees.size > 0 ? 'Choose an account' : 'No account was found'}
+          </option>
+          {[...payees].map(([id, name]) => (
             <option key={id} value={id}>
-              {value.name} ({shortId(id)})
+              {name}
             </option>
           ))}
+          {list?.next && <option disabled>Search by name to find more</option>}
         </select>
       </label>
       <label>
         Amount in euros
-        <input name="amount" type="number" inputMode="decimal" required min="0.01" step="0.01" />
+        {/* A number field would drop the comma of 0,50. */}
+        <input name="amount" inputMode="decimal" required autoComplete="off" />
       </label>
-      <button type="submit" disabled={isPending}>
+      {/* Not `disabled`, which would take the keyboard's focus away. */}
+      <button type="submit" aria-disabled={isPending}>
         {isPending ? 'Paying…' : 'Pay'}
       </button>
-      <Problem error={error} />
-      <p className="success" role="status">
-        {reply}
-      </p>
+      {result}
     </form>
   );
 }
@@ -146,7 +166,7 @@ function Accounts() {
   return (
     <section>
       <h2>Accounts</h2>
-      <Problem error={error} />
+      <ReadError error={error} />
       <ul>
         {list?.rows.map(({ id, value }) => (
           <li key={id}>

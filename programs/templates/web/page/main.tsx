@@ -13,8 +13,9 @@ import('./app.tsx').then(
     ),
   (error: Error) =>
     root.render(
-      <p className="notice" role="alert">
-        The page could not start: {error.message}. Reload it to try again.
-      </p>,
+      <div className="notice" role="alert">
+        The wallet is not available at the moment. Reload the page to try again.
+        <details>{error.message}</details>
+      </div>,
     ),
 );
