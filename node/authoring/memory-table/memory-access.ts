@@ -146,7 +146,7 @@ async function applyToRows(
     timeMs: state.clock.timeMs,
     each: checkedRequest(batch, options),
     batch: batch && { cid: host.blobs.put(batch.bytes), bytes: batch.bytes.length },
-    isEdit: false,
+    isEdit: options.isEdit ?? false,
     fuel: options.fuel ?? messageFuelMax,
     rounds: roundCountMax,
   });

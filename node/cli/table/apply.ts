@@ -146,12 +146,17 @@ export const tableApply = defineCommand({
     edit: {
       kind: 'flag',
       describe:
-        'Replace whole rows, bypassing the program. Each line is {"key":…,"value":…}; null deletes a row.',
+        'Replace whole rows directly. A definition checks them, and repairs its indexes. Each line is {"key":…,"value":…}; null deletes a row.',
     },
     replace: {
       kind: 'flag',
       describe:
         'With --edit, also delete all rows that the file lacks. Use --expect to protect later writes.',
+    },
+    unchecked: {
+      kind: 'flag',
+      describe:
+        'With --edit, skip the checks and indexes of a definition, which can falsify its lists.',
     },
     ...inputFileOptions,
     ...hideOptions,
@@ -226,6 +231,7 @@ export const tableApply = defineCommand({
       // The transition itself deletes the rows, so the request does not depend on what they are now.
       each: values.replace ? null : parseJsonArgument('--each', values.each),
       isEdit: values.edit,
+      unchecked: values.unchecked,
       entry: values.entry,
       inPieces: values.inPieces,
       id: values.id,

@@ -3,9 +3,9 @@
 import { counted, plainText, shellWord, withoutControls } from '../../base/text.ts';
 import { proveOutcome } from '../../client/tables/read/outcome-proof.ts';
 import type { TableSession } from '../../client/tables/session.ts';
-import { writerDeps } from '../../client/tables/tables.ts';
 import type { AppliedBatch } from '../../client/tables/write/result.ts';
 import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.ts';
+import { writerDeps } from '../../client/tables/writer/deps.ts';
 import { openWriter } from '../../client/tables/writer/writer.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import { buildIndexes, importRows, runBulkOperation } from '../../client/typed/bulk-calls.ts';

@@ -110,6 +110,11 @@ const create = defineCommand({
     program: textOption('PROGRAM', `${programText} Default: the name of the table.`),
     from: { kind: 'source', placeholder: 'FILE', describe: 'File with the initial rows.' },
     ...inputFileOptions,
+    unchecked: {
+      kind: 'flag',
+      describe:
+        'Load the rows without the checks and indexes of a definition, which can falsify its lists.',
+    },
     writers,
     ...ownerOptions,
     tableFormat: countOption(
@@ -141,6 +146,7 @@ const create = defineCommand({
         ...(await ownerSettings(values, genesis)),
         tableFormat: values.tableFormat as NewTable['tableFormat'],
         separator: values.separator,
+        unchecked: values.unchecked,
         lossExponent: parseLoss(values.loss),
         adversary: share === null ? undefined : adversaryName(share),
         writers: await writersOf(values.writers, genesis),
@@ -203,7 +209,7 @@ const configure = defineCommand({
     unchecked: {
       kind: 'flag',
       describe:
-        'Install a definition without checking or migrating the rows, which can strand rows or erase fields.',
+        'Install the program without checking or migrating the rows, which can strand rows or erase fields.',
     },
     writers,
     ...ownerOptions,
@@ -223,10 +229,10 @@ const configure = defineCommand({
       const settings = {
         ...(await ownerSettings(values, genesis)),
         writers: await writersOf(values.writers, genesis),
+        unchecked: values.unchecked,
       };
       const module = program === undefined ? undefined : await programOf(program, context);
-      if (module)
-        await deployProgram(context, opened, module, { settings, isUnchecked: values.unchecked });
+      if (module) await deployProgram(context, opened, module, { settings });
       const view = module
         ? await tables.status(table)
         : await tables.configure(table, { ...settings, program: module });

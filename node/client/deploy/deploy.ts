@@ -2,19 +2,24 @@
  * Deploys a definition to a table that has rows and other writers.
  *
  * 1. `survey.ts` runs the new program over the verified rows, and `plan.ts` turns what it finds into a plan.
- * 2. The program is installed. From then on, its reads migrate old rows (`node/definition/migrations.ts`).
+ * 2. The program is installed, but only over the program that the plan has seen. From then on, its reads migrate
+ *    old rows (`node/definition/migrations.ts`).
  * 3. A second survey finds what is still to do, including what writers have stored since the first. `pieces.ts`
  *    sends those keys to `$migrate`. The new program creates no such work, so one survey finds all of it.
  * 4. `finish.ts` tells the program that its indexes are complete and its moves are done.
  *
  * No step keeps any state, so an interrupted deployment continues when it is run again.
+ *
+ * `edit.ts` gives an owner's edit the same checks and repairs. `install.ts` runs both on a network.
  */
+import { withoutControls } from '../../base/text.ts';
 import type { DefinitionOutline } from '../../definition/program.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
 import { outlineIn } from '../typed/outline.ts';
 import { finishDeployment } from './finish.ts';
+import { markPlainRows } from './marks.ts';
 import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
 import {
   changedIndexes,
@@ -29,8 +34,8 @@ export type NewProgram = Pick<OpenedVersion, 'programId'> & { readonly sandbox: 
 
 export type DeploymentTarget = {
   readonly access: TableAccess;
-  /** Resolves when the new program is the table's, and returns a version that has it. */
-  readonly install: () => Promise<OpenedVersion>;
+  /** Returns a version that has the new program. Rejects unless the table still has the program of `checked`. */
+  readonly install: (checked: OpenedVersion) => Promise<OpenedVersion>;
   /** Rejects if the table has another program by now. */
   readonly send: SendRepair;
 };
@@ -44,8 +49,16 @@ export type PreparedDeployment = DeploymentPlan & {
   readonly run: (target: DeploymentTarget) => Promise<number>;
 };
 
-function unfinished(cause: string): TableError {
-  const message = `the program is installed, but the deployment has not finished: ${cause}`;
+export function refused(reason: string): TableError {
+  return new TableError('TABLE_DEPLOY_REFUSED', `the table is unchanged, because ${reason}`);
+}
+
+export function throwIfDangerous(dangers: readonly string[]): void {
+  if (dangers.length > 0) throw refused(dangers.map(withoutControls).join('\nAlso, '));
+}
+
+export function unfinished(cause: string): TableError {
+  const message = `the change is made, but some rows or indexes are not up to date: ${cause}`;
   return new TableError('TABLE_DEPLOY_UNFINISHED', message);
 }
 
@@ -57,8 +70,8 @@ function throwIfLate([danger]: readonly string[]): void {
   if (danger !== undefined) throw unfinished(`rows have changed since the plan: ${danger}`);
 }
 
-async function migrate(
-  { access, send }: DeploymentTarget,
+export async function migrate(
+  { access, send }: Omit<DeploymentTarget, 'install'>,
   version: OpenedVersion,
   program: SurveyedProgram,
   before: DefinitionOutline,
@@ -147,8 +160,10 @@ export async function prepareDeployment(
     );
   }
   const run: PreparedDeployment['run'] = async (target) => {
-    if (dangers.length > 0) throw new TableError('TABLE_DEPLOY_REFUSED', dangers[0]!);
-    let installed = await target.install();
+    throwIfDangerous(dangers);
+    if (before === noOutline)
+      await markPlainRows(target.access, version, survey, plan.needsRepairs, outline.counters);
+    let installed = await target.install(version);
     if (installed.version === version.version && !plan.needsRepairs) return installed.version;
     const evidence = evidenceOf(survey);
     throwIfFailed(await sendRepairs(target.send, evidence));

@@ -30,7 +30,7 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   /** Called at most once an hour while the account's tokens are running out. Default: `console.warn`. */
   readonly onLowBalance?: ((warning: string) => void) | undefined;
   /**
-   * Called once if a table should be converted, or an edit bypasses a definition, and at most once an
+   * Called once if a table should be converted, or a deployment's plan has a warning, and at most once an
    * hour while the space for tables is running out. Default: `console.warn`.
    */
   readonly onAdvice?: ((advice: string) => void) | undefined;
@@ -40,6 +40,8 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
 export type TableSettings = OwnerSettings & {
   /** A built program; null for none. One that exports `transact` needs format 2. */
   readonly program?: Uint8Array | null | undefined;
+  /** Skips a definition's checks, migrations and indexes, which can strand rows, erase fields or falsify lists. */
+  readonly unchecked?: boolean | undefined;
   /** The accounts that may write in addition to the owner. Default: none. */
   readonly writers?: readonly Uint8Array[] | 'anybody' | undefined;
 };
@@ -76,6 +78,7 @@ const applying: OptionNames<TransitionOptions & { messages: unknown }> = {
   inPieces: true,
   onPiece: true,
   isEdit: true,
+  unchecked: true,
   expected: true,
   fuel: true,
   budget: true,
@@ -88,6 +91,7 @@ const applying: OptionNames<TransitionOptions & { messages: unknown }> = {
 };
 const settings: OptionNames<TableSettings> = {
   program: true,
+  unchecked: true,
   writers: true,
   owners: true,
   threshold: true,

@@ -27,6 +27,8 @@ export type OpenedVersion = ReadPoint & {
   readonly rowCount: number;
   /** Everything that it shows is checked against the version's root. */
   readonly open: TrieOpener;
+  /** The lines that a scan yields in place of the stored ones, to check an edit before it is made. */
+  readonly editedPages?: () => AsyncIterable<readonly string[]>;
   readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   /** The JavaScript runtime of the program that is installed at this version. */
   readonly runtime: () => Promise<number>;
@@ -65,10 +67,10 @@ export type TableAccess = {
   /** Call this if the node proves nothing recent. */
   readonly preferNextNode: () => void;
   readonly send: (line: TableMessage, options: WriterSendOptions) => Promise<SentCall>;
-  /** Sends lines, or a message for each row, to `step`. */
+  /** Sends lines, or a message for each row, to `step`. An edit is sent as it is, without any check. */
   readonly apply: (
     batch: TableBatch | null,
-    options: TicketedOptions & { readonly each?: unknown },
+    options: TicketedOptions & Pick<TransitionOptions, 'each' | 'isEdit'>,
   ) => Promise<SentBatch>;
   readonly outcome: (request: SignedRequest, options: OutcomeOptions) => Promise<RequestOutcome>;
   readonly close: () => Promise<void>;

@@ -12,13 +12,15 @@ import type { Recency } from '../http/proved.ts';
 import { nodeListOf } from '../http/transport.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { checkedAnswer } from '../tables/endpoints.ts';
+import { proveOutcome } from '../tables/read/outcome-proof.ts';
 import { provedRange } from '../tables/read/range.ts';
 import { provedRow } from '../tables/read/read.ts';
 import { remoteTrie } from '../tables/read/trie-version.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
-import { tableAccountOf } from '../tables/tables.ts';
 import { applyBatch } from '../tables/write/apply.ts';
 import { fetchProgram, programOf } from '../tables/write/entry.ts';
+import { writerDeps } from '../tables/writer/deps.ts';
+import { openWriter } from '../tables/writer/writer.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
 
 /** The pause before a node that has too many watchers is asked again. */
@@ -159,8 +161,7 @@ function accessThrough(
   fuel?: bigint,
 ): TableAccess {
   const address = hex(table);
-  const tables = tableAccountOf(session);
-  const writer = tables.writer(address, { entry: 'transact', fuel });
+  const writer = openWriter(writerDeps(session, table, { entry: 'transact', fuel }));
   const latest: TableAccess['latest'] = ({ signal, maxAgeMs, minVersion }) =>
     open(signal ? withSignal(session, signal) : session, table, { maxAgeMs, minVersion });
   return {
@@ -171,11 +172,12 @@ function accessThrough(
     send: async (line, options) => {
       const outcome = await writer.send(line, options);
       const prove = async (): Promise<Uint8Array> =>
-        (await tables.proveOutcome(address, outcome.receipt, { position: outcome.line })).proof;
+        (await proveOutcome(session, table, outcome.receipt, outcome.line)).proof;
       return { ...outcome, prove };
     },
     apply: async (batch, options) => {
-      const applied = await applyBatch(session, table, batch, { ...options, entry: 'step' });
+      const entry = options.isEdit ? undefined : 'step';
+      const applied = await applyBatch(session, table, batch, { ...options, entry });
       return { ...applied, applied };
     },
     outcome: (request, options) => awaitOutcome(session, table, request, options),

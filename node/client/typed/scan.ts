@@ -3,7 +3,11 @@ import { trieVersion } from '../tables/read/trie-version.ts';
 import type { OpenedVersion } from './access.ts';
 
 /** Yields the stored lines of each page. All are checked against the version's root. */
-export async function* scanPages({ open }: OpenedVersion): AsyncGenerator<readonly string[]> {
+export async function* scanPages({
+  open,
+  editedPages,
+}: OpenedVersion): AsyncGenerator<readonly string[]> {
+  if (editedPages) return yield* editedPages();
   const { pages, page } = await trieVersion(open);
   const decoder = new TextDecoder();
   for (let at = 0; at < pages.length; at++)

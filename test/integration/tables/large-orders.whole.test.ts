@@ -14,8 +14,8 @@ import {
   openSession,
   type TableAccount,
   tableAccountOf,
-  writerDeps,
 } from '../../../node/client/tables/tables.ts';
+import { writerDeps } from '../../../node/client/tables/writer/deps.ts';
 import { openWriter, type TableWriter } from '../../../node/client/tables/writer/writer.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';

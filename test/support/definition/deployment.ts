@@ -8,6 +8,7 @@ import { sourceProgram } from '../../../node/authoring/memory-table/source-sandb
 import { prepareDeployment } from '../../../node/client/deploy/deploy.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import type { TableDefinition } from '../../../node/definition/types.ts';
+import { TableError } from '../../../node/verifier/tables/error.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
 import type { Untyped } from './untyped.ts';
@@ -44,8 +45,10 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
     let queue: Promise<unknown> = Promise.resolve();
     await run({
       access: sender,
-      install: async () => {
+      install: async (checked) => {
         await own.beforeInstall?.();
+        if (state.program !== checked.programId)
+          throw new TableError('TABLE_SETTINGS_CHANGED', 'another program was installed');
         state.program = await programOf(definition);
         return access.latest({});
       },

@@ -39,11 +39,11 @@ export type RowSorter = (rows: Streamed<TableRow>, sorting: RowSorting) => Promi
  */
 export async function prepareRows(
   { signal, advise }: Pick<TableSession, 'signal' | 'advise'>,
-  { rows = [], batchBytes = loadBatchBytes, separator = null }: NewTable,
+  requested: NewTable,
   sort: RowSorter | undefined,
 ): Promise<PreparedRows> {
-  const open = typeof rows === 'function' ? rows : () => rows;
-  const checked = () => checkedLines('a row', open());
+  const { batchBytes = loadBatchBytes, separator = null } = requested;
+  const checked = () => checkedLines('a row', givenRows(requested));
   let diskError: unknown;
   if (sort !== undefined)
     try {
@@ -58,7 +58,7 @@ export async function prepareRows(
   const size = await checkRows(checked);
   // The sort has used up a stream that can be read only once, which must not pass for an empty table.
   if (diskError !== undefined && size.rows === 0) throw diskError;
-  const batches = batchesOf(inSlices(open), batchBytes);
+  const batches = batchesOf(rowsOfNewTable(requested), batchBytes);
   return {
     ...size,
     next: async () => (await batches.next()).value ?? null,
@@ -66,9 +66,12 @@ export async function prepareRows(
   };
 }
 
-/** Rows from memory would otherwise block the requests of the running batch. */
-async function* inSlices(open: () => Streamed<TableRow>): AsyncGenerator<TableRow> {
-  for await (const { key, value, line } of open()) {
+const givenRows = ({ rows = [] }: NewTable): Streamed<TableRow> =>
+  typeof rows === 'function' ? rows() : rows;
+
+/** Pauses now and then, because rows from memory would block the requests of the running batch. */
+export async function* rowsOfNewTable(requested: NewTable): AsyncGenerator<TableRow> {
+  for await (const { key, value, line } of givenRows(requested)) {
     // A batch would take a field named `message` in place of the value.
     yield { key, value, ...(line !== undefined && { line }) };
     if (isDue() && isSliceOver()) await nextSlice();

@@ -19,10 +19,15 @@ import { TableError } from '../../../verifier/tables/error.ts';
 import { type ChangedRows, firstChanges } from '../read/changed-rows.ts';
 import { provedHead, refusalsIn, type TableRefusal } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import { limitsOf } from '../write/bulk.ts';
+import { limitsOf, nameOfBatch } from '../write/bulk.ts';
 import { checkFitsOneOrder, checkInstallable, entryFor, knownProgram } from '../write/entry.ts';
 import { type BatchPiece, pieceCutter } from '../write/pieces.ts';
-import { checkAccepted, checkedRequest, type TransitionOptions } from '../write/request.ts';
+import {
+  checkAccepted,
+  checkedRequest,
+  type GuardedOptions,
+  type TransitionOptions,
+} from '../write/request.ts';
 import {
   type AppliedBatch,
   failureError,
@@ -59,7 +64,7 @@ export async function dryRunBatch(
   given: TableSession,
   table: Uint8Array,
   batch: TableBatch | null,
-  options: DryRunOptions,
+  options: DryRunOptions & GuardedOptions,
 ): Promise<DryRunResult> {
   const each = checkedRequest(batch, options);
   const current = await provedHead(given, table);
@@ -68,7 +73,8 @@ export async function dryRunBatch(
   if (options.program !== undefined) checkAccepted(given, current, options);
   const { session, head } = await withTriedProgram(given, current, options);
   checkAccepted(session, head, { ...options, program: undefined });
-  const work = { table, head, batch, each };
+  const sent = await options.guard?.check(session, { table, head, batch, each });
+  const work = { table, head, batch: sent ?? batch, each };
   const entry = await entryFor(session, head, { ...options, ...work });
   const run = entry === 'transact' ? tryTransactions : trySteps;
   return run(session, work, options).catch((cause: unknown) => {
@@ -126,7 +132,7 @@ async function trySteps(
     rounds,
     timeMs: Date.now(),
     program,
-    batch: batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length },
+    batch: nameOfBatch(batch),
   };
   const copies = [...rerun.copies, ...(batch === null ? [] : [batch.bytes])];
   const transition = runTransition(input);

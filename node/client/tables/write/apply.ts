@@ -29,7 +29,6 @@
 
 import { assert } from '../../../../protocol/assert.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
-import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import type { Semaphore } from '../../../base/async.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
@@ -38,14 +37,19 @@ import { provedHead } from '../read/read.ts';
 import { type TableSession, withSignal } from '../session.ts';
 import { guessedFuel, isLikelySmall } from '../writer/large-size.ts';
 import { type AttemptOutcome, firstAttempt, nextAttempt, type WriteAttempt } from './attempts.ts';
-import { type NamedWork, type SendHooks, sendBulk } from './bulk.ts';
+import { type NamedWork, nameOfBatch, type SendHooks, sendBulk } from './bulk.ts';
 import { checkFitsOneOrder, entryFor, type TableEntry } from './entry.ts';
 import { WriteFate } from './fate.ts';
 import { type ApplyProgress, type BatchTicket, followBatch } from './follow.ts';
 import { checkIdFits, sendWithId } from './ids.ts';
 import { callerTerms, failureCodeOf, type OrderRequest, orderOutcome, sendOrder } from './order.ts';
 import { applyInPieces } from './pieces.ts';
-import { checkAccepted, checkedRequest, type TransitionOptions } from './request.ts';
+import {
+  checkAccepted,
+  checkedRequest,
+  type GuardedOptions,
+  type TransitionOptions,
+} from './request.ts';
 import { type AppliedBatch, type BatchAttempt, costOf, namesBatch, resultOf } from './result.ts';
 import {
   batchName,
@@ -61,7 +65,7 @@ import { asWriteError } from './write-error.ts';
 export type { AppliedBatch, ApplyProgress, TicketKeeper, TransitionOptions };
 
 /** A writer also chooses the size of its orders, and limits its bulk batches. */
-type BatchOptions = TransitionOptions &
+type BatchOptions = GuardedOptions &
   Pick<
     OrderRequest,
     'concurrentCount' | 'fuelMax' | 'hints' | 'isLean' | 'onFuel' | 'onOrdered'
@@ -79,10 +83,13 @@ export async function applyBatch(
   try {
     const each = checkedRequest(batch, options);
     if (options.tickets !== undefined) fate.suspectEarlierCall();
-    const named = batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };
-    const work = { table, batch, each, named };
+    const work = { table, batch, each, named: nameOfBatch(batch) };
     const apply = options.id === undefined ? applyOnce : applyWithId;
-    return await withinDeadline(session, options, (timed) => apply(timed, work, options, fate));
+    return await withinDeadline(session, options, async (timed) => {
+      const applied = await apply(timed, work, options, fate);
+      await options.guard?.repair(timed, table, applied.version);
+      return applied;
+    });
   } catch (error) {
     throw asWriteError(error, fate.mayBeApplied);
   }
@@ -354,7 +361,10 @@ async function sendInBulk(
       error: new TableError('TABLE_OTHER_PROGRAM', message),
     };
   }
-  const sent = await sendBulk(session, { ...work, head }, { ...options, budget });
+  // The ticket keeps the name of the caller's batch, so a retry finds it without this check.
+  const batch = (await options.guard?.check(session, { ...work, head })) ?? work.batch;
+  const named = batch === work.batch ? work.named : nameOfBatch(batch);
+  const sent = await sendBulk(session, { ...work, head, batch, named }, { ...options, budget });
   return sent instanceof TableError
     ? { outcome: { kind: 'bulk-ended', code: sent.code }, error: sent }
     : { outcome: { kind: 'bulk-ended', code: failureCodeOf(sent.proved) }, ended: sent };

@@ -8,10 +8,10 @@ import {
   type TransitionRequest,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { queueFee } from '../../../../protocol/ledger/tables/tables.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { warnOfEdit } from '../admin/definitions.ts';
 import { checkApproved, checkUndecided } from '../admin/owners.ts';
 import { forecastOf, type SampledWork, type TransitionForecast } from '../local/sample.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
@@ -25,6 +25,9 @@ type Work = Omit<SampledWork, 'rounds'>;
 export type NamedWork = Omit<Work, 'head'> & { readonly named: TransitionRequest['batch'] };
 export type SendHooks = Pick<OrderRequest, 'keep' | 'fate'>;
 
+export const nameOfBatch = (batch: Work['batch']): NamedWork['named'] =>
+  batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };
+
 /** Returns an error, instead of throwing it, if the transaction is proved to have failed. */
 export async function sendBulk(
   session: TableSession,
@@ -33,7 +36,6 @@ export async function sendBulk(
 ): Promise<BatchAttempt | TableError> {
   const { isEdit = false, onProgress, keep, fate } = options;
   const terms = await termsOf(session, { table, head, batch, each }, options);
-  if (isEdit) await warnOfEdit(session, head);
   if (batch !== null)
     await session.node.putBlob(batch.bytes, { signal: session.signal, ifLacking: true });
   const tag = freshNonce();

@@ -34,8 +34,13 @@ export type TransitionOptions = WriteDeadline & {
   readonly inPieces?: boolean | undefined;
   /** Awaited after each piece, before the next is sent. A rerun can repeat the last call, and no earlier one. */
   readonly onPiece?: ((piece: AppliedPiece) => unknown) | undefined;
-  /** The messages are the new row values, and null deletes a row. Only the owner may edit. */
+  /**
+   * The messages are the new row values, and null deletes a row. Only the owner may edit. A definition checks
+   * the edit first (TABLE_EDIT_REFUSED), and its indexes are right when the call returns.
+   */
   readonly isEdit?: boolean | undefined;
+  /** Sends an edit without those checks, and leaves the indexes as they are, which can falsify lists. */
+  readonly unchecked?: boolean | undefined;
   /** Fails unless the table has this version when the transition begins. */
   readonly expected?: number | undefined;
   /** The fuel limit per message. Default: 2^26 for a transaction, all that an order may use for a step, or else measured on a sample. */
@@ -63,6 +68,20 @@ export type TransitionOptions = WriteDeadline & {
   readonly tickets?: TicketKeeper | undefined;
   readonly onProgress?: ((progress: ApplyProgress) => void) | undefined;
 };
+
+export type TableEdit = { readonly batch: TableBatch | null; readonly each: string | null };
+
+/** What keeps a definition's table right through an edit. See `../../deploy/edit.ts`. */
+export type EditGuard = {
+  /** Returns the batch to send. */
+  readonly check: (
+    session: TableSession,
+    work: TableEdit & { readonly table: Uint8Array; readonly head: TableHead },
+  ) => Promise<TableBatch | null>;
+  /** @param version - The version that the edit has made. */
+  readonly repair: (session: TableSession, table: Uint8Array, version: number) => Promise<void>;
+};
+export type GuardedOptions = TransitionOptions & { readonly guard?: EditGuard | undefined };
 
 /** Validates the options, and returns the message for each row as canonical JSON. */
 export function checkedRequest(
@@ -92,6 +111,7 @@ export function checkTerms(options: TransitionOptions): void {
     entry !== undefined &&
       options.isEdit &&
       'an edit bypasses the program, so it has no entry point',
+    options.unchecked && !options.isEdit && 'only an edit can be unchecked',
     (fuel < 1n || fuel > messageFuelMax) &&
       `the fuel per message must be from 1 to ${messageFuelMax}`,
     !(Number.isInteger(rounds) && rounds >= 1 && rounds <= roundCountMax) &&
