@@ -9,3 +9,10 @@ export function isLoopback(host: string): boolean {
 export function isThisMachine(hostname: string): boolean {
   return hostname === 'localhost' || hostname === '[::1]' || /^127(\.\d{1,3}){3}$/.test(hostname);
 }
+
+/** Whether a request to this URL leaves this computer without TLS. */
+export function leavesUnencrypted(url: string): boolean {
+  if (!URL.canParse(url)) return false;
+  const { protocol, hostname } = new URL(url);
+  return ['http:', 'ws:'].includes(protocol) && !isThisMachine(hostname);
+}

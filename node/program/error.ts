@@ -54,6 +54,8 @@ const proxyText = ({ url, status, reason }: ProxyAnswer): string =>
 /** The ways in which a request to a node can fail without a refusal. */
 const requestMessages = {
   CLIENT_URL: ({ url, reason }: UrlAndReason) => `${url} is not a valid node URL: ${reason}`,
+  CLIENT_HTTP_TOKEN: ({ url }: { url: string }) =>
+    `the token would travel to ${url} unencrypted; use HTTPS, or on a private network set allowHttpToken (for commands, ANWANSI_ALLOW_HTTP_TOKEN=1)`,
   CLIENT_UNREACHABLE: ({ url, reason }: UrlAndReason) => `no node answers at ${url}: ${reason}`,
   CLIENT_TIMEOUT: ({ url, ms, what }: { url: string; ms: number; what: string }) =>
     `the node at ${url} took more than ${ms} ms: ${what}`,

@@ -9,5 +9,6 @@ export type NodeAccess = {
 };
 
 export function clientOf({ url, token }: NodeAccess): Client {
-  return createClient({ url, ...(token === null ? {} : { token }) });
+  // Over plain HTTP, the form takes a token only after the reader has declared the network private.
+  return createClient({ url, token: token ?? undefined, allowHttpToken: true });
 }

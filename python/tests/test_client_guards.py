@@ -14,7 +14,6 @@ import tempfile
 import threading
 import time
 import unittest
-import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
@@ -175,11 +174,14 @@ class Requests(ClientTest):
         found.pop()
         self.assert_code("CLIENT_UNREACHABLE", node.fetch, "/", 2)
 
-    def test_warns_about_a_token_without_encryption(self) -> None:
-        self.assertWarnsRegex(UserWarning, "unencrypted", Node, "http://node.invalid", "secret", 1)
-        with warnings.catch_warnings(action="error"):
-            for url in ("https://node.invalid", "http://localhost", "http://[::1]"):
-                Node(url, "secret", 1)
+    def test_refuses_a_token_without_encryption(self) -> None:
+        # A node connects only at its first request.
+        for url in ("http://node.invalid", "http://localhost.invalid", "http://127.0.0.1.1"):
+            self.assert_code("CLIENT_HTTP_TOKEN", Node, url, "secret", 1)
+            Node(url, "secret", 1, allow_http_token=True)
+            Node(url, None, 1)
+        for url in ("https://node.invalid", "http://localhost", "http://[::1]"):
+            Node(url, "secret", 1)
 
     def test_a_table_is_found_by_the_content_of_a_file(self) -> None:
         trust = Path(__file__).parents[2] / "test/fixtures/release-0.1/trust.json"

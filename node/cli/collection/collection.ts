@@ -18,7 +18,7 @@ import { type Collection, checkHeldKey, isPublicKey } from '../../extras/collect
 import { readTokenFile } from '../../validator/api/token-file.ts';
 import { ownKeys } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
-import { nodeOptions, openClient, shortened } from '../connection/connect.ts';
+import { allowsHttpToken, nodeOptions, openClient, shortened } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type Values } from '../frame/command.ts';
@@ -471,6 +471,7 @@ const collectionServe = defineCommand({
       peers,
       gossip,
       token,
+      allowHttpToken: allowsHttpToken(context),
       origins,
       memoryMax,
       warn,

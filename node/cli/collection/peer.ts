@@ -20,6 +20,7 @@ import { openNodePeer } from '../../extras/collections/node-peer.ts';
 import type { LocalPeer } from '../../extras/collections/peer.ts';
 import { swept } from '../../extras/collections/sweep.ts';
 import { duplexPair, webSocket } from '../../extras/collections/transports.ts';
+import { allowsHttpToken } from '../connection/connect.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
@@ -63,15 +64,17 @@ export async function commandPeer(
   const shown = to?.split('?')[0];
   const ended = new AbortController();
   const signal = AbortSignal.any([context.signal, ended.signal]);
+  const dialing = { allowHttpToken: allowsHttpToken(context) };
   let directory: DirectoryPeer | undefined;
   if (to !== undefined && !to.includes('://')) {
     directory = await directoryPeer(to, paths, context);
     const [here, there] = duplexPair();
     directory.peer.connect(there);
     peer.connect(here);
-  } else if (to !== undefined && isLasting) peer.connect(lastingDialer(to, context.output.warn));
+  } else if (to !== undefined && isLasting)
+    peer.connect(lastingDialer(to, context.output.warn, dialing));
   else if (to !== undefined) {
-    const { closed } = peer.connect(await webSocket(to)(context.signal));
+    const { closed } = peer.connect(await webSocket(to, dialing)(context.signal));
     void closed.then(() => ended.abort(unreachable(`the connection to ${shown} has ended`)));
   }
   const theirs: CommandPeer['theirs'] = (name) =>

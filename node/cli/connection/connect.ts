@@ -4,7 +4,7 @@ import { installSha256 } from '../../../protocol/crypto/hash.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import { defaultHost, defaultPorts } from '../../base/defaults.ts';
-import { isThisMachine } from '../../base/loopback.ts';
+import { leavesUnencrypted } from '../../base/loopback.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
 import { spanText } from '../../base/text.ts';
 import { ApiError } from '../../client/http/error.ts';
@@ -52,12 +52,14 @@ export async function openClient(
   const urls = api.split(/, ?(?=https?:)/i);
   const isList = urls.length > 1;
   const nodes = await Promise.all(urls.map((url) => nodeAt(url, values, context, isList)));
-  const client = createClient({ ...(isList ? { nodes } : nodes[0]!), retries, onStale });
-  for (const { url, token } of nodes) {
-    const { protocol, hostname } = new URL(url);
-    if (token !== undefined && protocol === 'http:' && !isThisMachine(hostname))
-      context.output.warn(`the token is sent to ${hostname} unencrypted; use HTTPS or a tunnel`);
-  }
+  // The node on this computer may listen on another address than loopback.
+  const isOwnNode = leavesUnencrypted(api) && api === (await localApi(values, context));
+  const client = createClient({
+    ...(isList ? { nodes } : nodes[0]!),
+    allowHttpToken: isOwnNode || allowsHttpToken(context),
+    retries,
+    onStale,
+  });
   return {
     ...client,
     submitTransaction: (...request) => {
@@ -65,6 +67,11 @@ export async function openClient(
       return client.submitTransaction(...request);
     },
   };
+}
+
+/** Whether the user has declared the network private, so that tokens may travel without TLS. */
+export function allowsHttpToken({ environment }: Pick<Context, 'environment'>): boolean {
+  return environment.ANWANSI_ALLOW_HTTP_TOKEN === '1';
 }
 
 /** The address of the node on this computer, according to its settings. */

@@ -88,7 +88,8 @@ type Probe = {
 
 async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
   const { createClient } = await import('../../client/http/http.ts');
-  const client = createClient({ url, token, retries: 0, answerMs });
+  // The URL is on this computer, although it need not be loopback.
+  const client = createClient({ url, token, allowHttpToken: true, retries: 0, answerMs });
   const late = AbortSignal.timeout(answerMs);
   try {
     await client.status({ signal: AbortSignal.any([signal, late]) });

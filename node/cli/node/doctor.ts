@@ -151,7 +151,12 @@ async function token(
 ): Promise<readonly Finding[]> {
   const file = await settledTokenFile(url, directory, environment).catch(() => null);
   if (file === null) return [];
-  const stranger = createClient({ url, token: 'wrong'.repeat(8), retries: 0 });
+  const stranger = createClient({
+    url,
+    token: 'wrong'.repeat(8),
+    allowHttpToken: true,
+    retries: 0,
+  });
   const isOpen = await stranger.status({ signal }).then(
     () => true,
     () => false,

@@ -281,6 +281,7 @@ const clientOptionNames: OptionNames<ClientOptions & NodeListOptions> = {
   nodes: true,
   url: true,
   token: true,
+  allowHttpToken: true,
   fetch: true,
   answerMs: true,
   retries: true,
@@ -309,7 +310,7 @@ function transportFor({
 
 /**
  * Creates a client for one node, or for several that replace each other. It connects only on the first request.
- * @throws ClientError CLIENT_URL
+ * @throws ClientError CLIENT_URL, CLIENT_HTTP_TOKEN
  * @example
  * ```ts
  * import { createClient } from 'anwansi/client';

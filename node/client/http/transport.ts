@@ -13,6 +13,7 @@ import {
   wait,
   wholeWithin,
 } from '../../base/async.ts';
+import { leavesUnencrypted } from '../../base/loopback.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError, type ClientErrorDetail } from '../../program/error.ts';
 import { ApiError, isBehind, isTransient, proxyPauseMs, retryAfterOf } from './error.ts';
@@ -38,6 +39,8 @@ export type TransportOptions = {
   readonly url: string;
   /** Bearer token for the routes that require authorization. */
   readonly token?: string | undefined;
+  /** Allows sending the token over plain HTTP to another computer. Use it only on a private network. */
+  readonly allowHttpToken?: boolean | undefined;
   readonly fetch?: Fetch | undefined;
   /** Timeout in milliseconds for the start of a response, and between any two of its chunks. */
   readonly answerMs?: number | undefined;
@@ -129,10 +132,12 @@ const extensionCountMax = 3;
 
 /**
  * @param hasSpare - Whether another node can take over. A timeout is then not extended for a slow node.
- * @throws ClientError CLIENT_URL
+ * @throws ClientError CLIENT_URL, CLIENT_HTTP_TOKEN
  */
 export function createTransport(options: TransportOptions, hasSpare = false): Transport {
   const base = baseOf(options.url);
+  if (options.token !== undefined && options.allowHttpToken !== true && leavesUnencrypted(base))
+    throw new ClientError({ code: 'CLIENT_HTTP_TOKEN', url: base });
   const send: Fetch = options.fetch ?? ((url, init) => fetch(url, init));
   const answerMs = options.answerMs ?? answerMsDefault;
   const retries = options.retries ?? retriesDefault;
@@ -306,7 +311,8 @@ function requestInit(shared: Shared, request: Request, signal: AbortSignal): Req
     // Only 'manual' reveals the target, but with it, fetch keeps a copy of a streamed body.
     redirect: body instanceof ReadableStream ? 'error' : 'manual',
     credentials: 'omit',
-    cache: 'no-store',
+    // Browsers cache no other method, and Chromium repeats every preflight of a request that bypasses its cache.
+    ...(method === 'GET' || method === 'HEAD' ? { cache: 'no-store' } : {}),
     headers: {
       accept,
       ...(shared.token === undefined ? {} : { authorization: `Bearer ${shared.token}` }),

@@ -16,7 +16,7 @@ import type { LocalPeer, PeerOptions } from './peer.ts';
 import { type PeerServer, type PeerServerOptions, servePeer } from './server.ts';
 import type { PeerStore } from './store.ts';
 import { swept } from './sweep.ts';
-import { type Dialer, webSocket } from './transports.ts';
+import { type Dialer, type WebSocketOptions, webSocket } from './transports.ts';
 
 /** The store for a data directory's collections. The author key is kept with the other keys. */
 export function storeOfDataDirectory({
@@ -81,8 +81,12 @@ export async function caughtUp(collection: Collection, signal: AbortSignal): Pro
 }
 
 /** A dialer that warns once per outage. A WebSocket does not report why a connection was refused. */
-export function lastingDialer(url: string, warn: (problem: string) => void): Dialer {
-  const dial = webSocket(url);
+export function lastingDialer(
+  url: string,
+  warn: (problem: string) => void,
+  options: WebSocketOptions,
+): Dialer {
+  const dial = webSocket(url, options);
   let hasWarned = false;
   return async (signal) => {
     try {
@@ -104,6 +108,7 @@ export function lastingDialer(url: string, warn: (problem: string) => void): Dia
 export async function serveStore(
   store: PeerStore,
   options: PeerServerOptions &
+    WebSocketOptions &
     Pick<PeerOptions, 'memoryMax'> &
     Required<Pick<PeerOptions, 'warn'>> & {
       readonly peers: readonly string[];
@@ -111,6 +116,7 @@ export async function serveStore(
     },
 ): Promise<PeerServer> {
   const peer = openNodePeer({ store, warn: options.warn, memoryMax: options.memoryMax });
+  const dialerOf = (url: string): Dialer => lastingDialer(url, options.warn, options);
   const openAll = async (): Promise<void> => {
     for (const definition of await peer.definitions()) openDefined(peer, definition);
   };
@@ -119,8 +125,8 @@ export async function serveStore(
       openAll().catch((error) => error.code === 'COLLECTION_CLOSED' || options.warn(error));
     });
     await openAll();
-    for (const url of options.peers) peer.connect(lastingDialer(url, options.warn));
-    const others = [...new Set(options.gossip)].map((url) => lastingDialer(url, options.warn));
+    for (const url of options.peers) peer.connect(dialerOf(url));
+    const others = [...new Set(options.gossip)].map(dialerOf);
     const server = await servePeer(peer, options);
     const rounds = gossip(peer, others);
     const close = (): Promise<void> => {
@@ -139,6 +145,7 @@ export const collectionsServer: ServerStart = async ({ config: { collections }, 
   const { token_file: file } = collections;
   const { url, close } = await serveStore(storeOfDataDirectory(paths), {
     ...collections,
+    allowHttpToken: collections.allow_http_token,
     memoryMax: collections.memory_max_bytes,
     token: file === undefined ? undefined : await readTokenFile(file),
     warn: (reason) => log.warn({ module: 'collections', reason }, 'replication error'),

@@ -29,4 +29,10 @@ export { type CollectionTerms, type LocalPeer, openPeer, type PeerOptions } from
 export { type Repred, repred } from './replicated-reduce.ts';
 export type { CollectionStatus } from './replicator.ts';
 export { memoryStore, type PeerStore } from './store.ts';
-export { type Dialer, duplexPair, libp2pStream, webSocket } from './transports.ts';
+export {
+  type Dialer,
+  duplexPair,
+  libp2pStream,
+  type WebSocketOptions,
+  webSocket,
+} from './transports.ts';

@@ -1,6 +1,7 @@
 /** Byte streams between peers: WebSockets, libp2p streams, and pipes within one program. */
 import { CollectionError } from '../../../protocol/collections/error.ts';
 import { poll } from '../../base/async.ts';
+import { leavesUnencrypted } from '../../base/loopback.ts';
 import type { ByteDuplex } from './link.ts';
 
 /** Opens a connection. A peer calls it again whenever the connection ends. */
@@ -11,11 +12,16 @@ const connectMsMax = 10_000;
 const unreadBytesMax = 64 * 1024 * 1024;
 const unsentBytesMax = 1024 * 1024;
 
+export type WebSocketOptions = {
+  /** Allows a token in a `ws:` URL of another computer. Use it only on a private network. */
+  readonly allowHttpToken?: boolean | undefined;
+};
+
 /**
  * Creates a dialer that connects to a peer over WebSocket.
- * @throws CollectionError COLLECTION_UNREACHABLE if `url` is not a WebSocket URL
+ * @throws CollectionError COLLECTION_UNREACHABLE if `url` is not a WebSocket URL, or would expose its token
  */
-export function webSocket(url: string | URL): Dialer {
+export function webSocket(url: string | URL, options: WebSocketOptions = {}): Dialer {
   // The query may hold a token.
   const shown = String(url).split('?')[0];
   if (!/^(ws|http)s?:\/\//i.test(String(url)) || !URL.canParse(String(url)))
@@ -25,6 +31,11 @@ export function webSocket(url: string | URL): Dialer {
     );
   // A WebSocket URL cannot have a fragment, so a `#` must be part of a token.
   const address = String(url).replaceAll('#', '%23');
+  if (/[?&]token=/.test(address) && options.allowHttpToken !== true && leavesUnencrypted(address))
+    throw new CollectionError(
+      'COLLECTION_UNREACHABLE',
+      `the token would travel to ${shown} unencrypted; use wss:, or on a private network set allowHttpToken (for commands, ANWANSI_ALLOW_HTTP_TOKEN=1; for a node, collections.allow_http_token)`,
+    );
   return (signal) =>
     new Promise((resolve, reject) => {
       const socket = new WebSocket(address);

@@ -196,6 +196,10 @@ export const configSchema = z.strictObject({
       .max(1_024)
       .default([])
       .describe('URLs of servers to gossip with; one is picked at random every second.'),
+    allow_http_token: z
+      .boolean()
+      .default(false)
+      .describe('Allow a token in a ws: URL of another computer. Only for a private network.'),
     memory_max_bytes: z
       .int()
       .min(peerMemoryBytesMin)
@@ -331,6 +335,7 @@ export const settings: readonly Setting[] = [...leaves.values()].map(({ setting 
 
 /** Environment variables that are not settings. */
 const otherVariables = [
+  'ANWANSI_ALLOW_HTTP_TOKEN',
   'ANWANSI_API',
   'ANWANSI_KEY_FILE',
   'ANWANSI_TRUST',

@@ -1,6 +1,7 @@
 /** Asks for the node's token, which is kept in this tab only. */
 import { useEffect, useRef } from 'preact/hooks';
-import { storageKeys } from '../network.ts';
+import { leavesUnencrypted } from '../../../node/base/loopback.ts';
+import { access, storageKeys } from '../network.ts';
 
 export function TokenForm({ wasRefused = false }: { readonly wasRefused?: boolean }) {
   const field = useRef<HTMLInputElement>(null);
@@ -21,7 +22,15 @@ export function TokenForm({ wasRefused = false }: { readonly wasRefused?: boolea
         The operator of the node can give you one. It stays in this tab, and is forgotten when you
         close it.
       </p>
-      <form class="inline" onSubmit={submit}>
+      {leavesUnencrypted(access.url) && (
+        <p>
+          This page does not use HTTPS, so anyone on the path could read your token.{' '}
+          <label>
+            <input type="checkbox" form="token-form" required /> This network is private
+          </label>
+        </p>
+      )}
+      <form id="token-form" class="inline" onSubmit={submit}>
         <input
           ref={field}
           id="token"

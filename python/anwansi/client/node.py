@@ -6,7 +6,6 @@ import socket
 import ssl
 import threading
 import time
-import warnings
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
@@ -104,7 +103,12 @@ class Source(ABC):
 
 class Node(Source):
     def __init__(
-        self, url: str, token: str | None, timeout: float, tls: ssl.SSLContext | None = None
+        self,
+        url: str,
+        token: str | None,
+        timeout: float,
+        tls: ssl.SSLContext | None = None,
+        allow_http_token: bool = False,
     ) -> None:
         invalid = ClientError("CLIENT_URL", "expected an http or https URL without a password")
         try:
@@ -123,10 +127,12 @@ class Node(Source):
         self._tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self._headers = {"User-Agent": USER_AGENT}
         if token is not None:
+            is_local = re.fullmatch(r"localhost|127(\.\d{1,3}){3}|::1", parts.hostname)
+            if self._tls is None and not is_local and allow_http_token is not True:
+                text = f"the token would travel to {url} unencrypted; use HTTPS"
+                remedy = "or on a private network pass `allow_http_token=True`"
+                raise ClientError("CLIENT_HTTP_TOKEN", f"{text}, {remedy}")
             self._headers["Authorization"] = f"Bearer {token}"
-            if self._tls is None and not re.fullmatch(r"localhost|127[.\d]+|::1", parts.hostname):
-                text = f"the token is sent to {parts.hostname} unencrypted; use HTTPS or a tunnel"
-                warnings.warn(text, stacklevel=3)
         # The address of the last connection, in a list that the copies of this object share.
         self._reached: list[object] = [None]
 

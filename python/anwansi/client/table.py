@@ -68,6 +68,7 @@ class Client:
     `trust` is the path of a trust file, or "dev" for a development network, whose public account
     is the default key. `timeout` limits each request, in seconds. `ssl_context` replaces
     Python's default settings for HTTPS. `signer` takes the place of `key_file`.
+    `allow_http_token` lets a token travel to another computer without TLS, on a private network.
 
     `url` can be a list of nodes, each a URL or a dict with `url` and its own `token_file`. The
     client then moves on from a node that is down, behind or lying.
@@ -83,6 +84,7 @@ class Client:
         timeout: float = 30,
         ssl_context: SSLContext | None = None,
         signer: Signer | None = None,
+        allow_http_token: bool = False,
     ) -> None:
         _check_seconds(timeout)
         self._trust = trust if isinstance(trust, Trust) else Trust.load(trust)
@@ -93,7 +95,7 @@ class Client:
         nodes = []
         for listed in _listed_nodes(url, token_file):
             token = None if (path := listed.get("token_file")) is None else read_token(Path(path))
-            nodes.append(Node(listed["url"], token, timeout, ssl_context))
+            nodes.append(Node(listed["url"], token, timeout, ssl_context, allow_http_token))
         self._node = nodes[0] if len(nodes) == 1 else NodeList(nodes, timeout)
         # With a trust file, the node is not asked: its failure would not say `may_be_applied`.
         self._network = self._trust.network or self._node.ask(_dev_network)
