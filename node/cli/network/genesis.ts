@@ -92,10 +92,14 @@ export const genesisNew = defineCommand({
       describe:
         'Minimum tokens that a new validator must stake (default: high enough that all tokens together buy less than a third of the seats).',
     },
+    open: {
+      kind: 'flag',
+      describe: 'Let anyone who reaches a node connect, and read all inputs, results and tables.',
+    },
     closed: {
       kind: 'flag',
       describe:
-        'Let only validators and their guests connect, and delete the data of jobs after a day. Implies --admit.',
+        'The default: let only validators and their guests connect, and delete the data of jobs after a day. Implies --admit.',
     },
     admit: {
       kind: 'flag',
@@ -105,7 +109,7 @@ export const genesisNew = defineCommand({
       kind: 'integer',
       placeholder: 'BYTES',
       parse: byteCount,
-      describe: `Limit on the total size of all tables; 0 allows no rows (default: ${spaceText(defaultTableBytes)}; with --closed, ${spaceText(closedTableBytes)}).`,
+      describe: `Limit on the total size of all tables; 0 allows no rows (default: ${spaceText(closedTableBytes)}; with --open, ${spaceText(defaultTableBytes)}).`,
       min: 0,
       max: allTableBytesMax,
     },
@@ -134,6 +138,9 @@ export const genesisNew = defineCommand({
   run: async ({ output, resolvePath }, values) => {
     if (values.validator.length === 0)
       throw usageError('no validator', 'Name their files: --validator a.json b.json c.json d.json');
+    if (values.open && values.closed)
+      throw usageError('--open contradicts --closed', 'Give only one of them.');
+    const isClosed = !values.open;
     const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
       await import('../../validator/operator/genesis.ts');
     const isFree =
@@ -144,14 +151,14 @@ export const genesisNew = defineCommand({
     const leastFee =
       values.leastFee === undefined ? undefined : readTokens('--least-fee', values.leastFee);
     const epochs = readEpochs(values);
-    const admits = values.admit || (values.closed && 'epochMs' in epochs);
+    const admits = values.admit || (isClosed && 'epochMs' in epochs);
     if (admits && !('epochMs' in epochs))
       throw usageError(
         '--admit needs validators that can change',
         'Leave it out, or leave out --epoch none and --contracts none.',
       );
     const tableBytes =
-      values.tableBytes ?? (values.closed && !isFree ? closedTableBytes : undefined);
+      values.tableBytes ?? (isClosed && !isFree ? closedTableBytes : undefined);
     const out = values.out ?? resolvePath(defaultFiles.genesis);
     const trust = values.trust ?? resolvePath(defaultFiles.trust);
     if (out === trust)
@@ -186,7 +193,7 @@ export const genesisNew = defineCommand({
     const write = values.force ? writeTarget : writeNew;
     await write(
       out,
-      withClosedMark(genesisCodec.encode(genesis), values.closed ? 'genesis' : null),
+      withClosedMark(genesisCodec.encode(genesis), isClosed ? 'genesis' : null),
     );
     await write(trust, new TextEncoder().encode(trustOf(genesis)));
     const network = hex(networkId(genesis));
@@ -195,9 +202,9 @@ export const genesisNew = defineCommand({
     if (values.contracts === 'fees' && !isFunded)
       output.note('no account has tokens to pay for jobs: name one with --account KEY=TOKENS');
     output.note(
-      values.closed
+      isClosed
         ? 'only validators and their guests can connect, and each of them can read all data'
-        : 'anyone who can connect to a node can read all inputs, results and tables; --closed prevents that',
+        : 'anyone who can connect to a node can read all inputs, results and tables',
     );
     if (isFree) output.note('anyone can submit jobs for free (protocol version 1)');
     if (admits) for (const note of admissionNotes(genesis)) output.note(note);

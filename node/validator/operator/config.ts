@@ -219,7 +219,7 @@ export const configSchema = z.strictObject({
       .max(36_500)
       .optional()
       .describe(
-        'Delete the data of a job this many days after it ends. Default: 1 after `genesis new --closed`, otherwise no limit.',
+        'Delete the data of a job this many days after it ends. Default: 1 if the genesis is closed, otherwise no limit.',
       ),
     page_scrub_seconds: z
       .int()

@@ -37,7 +37,7 @@ const isSeated = (name: string) =>
 let cid: string;
 
 test('a running network is closed, and a careless operator is named', async () => {
-  expect((await found('--admit --epoch 15s')).err).toContain('anyone who can connect');
+  expect((await found('--open --admit --epoch 15s')).err).toContain('anyone who can connect');
   await Promise.all(founders.map((name) => start(name)));
   await advances(...founders);
   await Promise.all(['a', 'b', 'c'].map((name) => start(name, closed)));
@@ -192,7 +192,7 @@ test('a new network starts with keys that were copied without their mark', async
 test('a vote disconnects a member, also after a restart, and a newcomer takes its seat', async () => {
   const { firms, cli, client, init, start, advances, found, remove } = newConsortium();
   onTestFinished(remove);
-  await found('--epoch 15s');
+  await found('--open --epoch 15s');
   await Promise.all(founders.map((name) => start(name, closed)));
   await advances(...founders);
   await until('an epoch has passed', async () => (await client('a').epoch()).number > 1);

@@ -74,7 +74,7 @@ test('a closed network with epochs is resumed although a witness answers only th
   const { firms, path, cli, client, start, stop, height, advances, found, remove } =
     newConsortium();
   onTestFinished(remove, 60_000);
-  await found('--admit --epoch 15s');
+  await found('--open --admit --epoch 15s');
   const flags = ['--closed'];
   await Promise.all(founders.map((name) => start(name, { flags })));
   await advances(...founders);

@@ -115,7 +115,7 @@ beforeAll(async () => {
     join(place.directory, 'quick.toml'),
     'heartbeatMs = 500\nviewTimeoutMs = 1000\nviewTimeoutMaxMs = 8000\n',
   );
-  const words = ['genesis', 'new', '--validator', ...validators, '--parameters', 'quick.toml'];
+  const words = ['genesis', 'new', '--open', '--validator', ...validators, '--parameters', 'quick.toml'];
   words.push('--json');
   network = (await here(words)).data.network;
 });
@@ -168,7 +168,7 @@ test('a second process with the same key or data directory exits with 7', async 
 
 test('a node that cannot connect to its peers keeps running and logs why', async () => {
   const own = ['--out', 'other.cbor', '--trust', 'other.json'];
-  const words = ['genesis', 'new', '--validator', ...validators, ...own];
+  const words = ['genesis', 'new', '--open', '--validator', ...validators, ...own];
   await here([...words, '--trust', 'other.json']);
   const closed = createServer();
   const port = await new Promise<number>((resolve) =>

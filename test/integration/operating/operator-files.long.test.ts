@@ -45,7 +45,7 @@ beforeAll(async () => {
   for (const folder of folders) printed.push(await run('node', 'init', '--data-dir', folder));
   startLine = /^ {2}(anwansi node start .*)$/m.exec(printed[0]!)![1]!;
   const validators = folders.map((folder) => join(folder, 'validator.json'));
-  await run('genesis', 'new', '--validator', ...validators);
+  await run('genesis', 'new', '--open', '--validator', ...validators);
 });
 
 /** Starts a node with a shell command, checks its ready line and returns its metrics. */

@@ -100,7 +100,7 @@ test('too little combine fuel fails a subtask, but not a fold', async () => {
 
 test('genesis new --admit needs epochs, and --table-bytes sets the limit', async () => {
   for (const name of 'abcd') await done(`node init --data-dir ${name}`, here);
-  const words = `genesis new --admit --validator ${[...'abcd'].map((name) => `${name}/validator.json`).join(' ')}`;
+  const words = `genesis new --open --admit --validator ${[...'abcd'].map((name) => `${name}/validator.json`).join(' ')}`;
   expect((await here(`${words} --epoch none`)).err).toContain('validators that can change');
   expect((await here(words)).err).toMatch(/once 3 seats have admitted it.*some have none/s);
   expect(genesisCodec.decode(readFileSync(join(folder, 'genesis.cbor'))).admits).toBe(true);

@@ -90,7 +90,7 @@ test('a network that starts late dates its first receipt correctly, and names wh
   const startedMs = Date.now();
   const begin = new Date(startedMs - 20 * 60_000).toISOString().replace(/\.\d+/, '');
   await cli(
-    `genesis new --validator ${files.join(' ')} --account ${files[0]}=1000000 --begin ${begin}`,
+    `genesis new --open --validator ${files.join(' ')} --account ${files[0]}=1000000 --begin ${begin}`,
   );
   await expect(start(0, 'Acme\\u202e', [])).rejects.toMatchObject({ code: 'CONFIG_VALUE' });
   const nodes = [await start(0, names[0]!, [])];

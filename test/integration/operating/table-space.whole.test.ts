@@ -12,7 +12,7 @@ test('genesis new names the limit, and raises it only for a closed network', asy
   const { found, cli, path, remove } = newConsortium();
   onTestFinished(remove);
   const limit = async () => (await readGenesis(path('genesis.cbor'))).genesis.tableBytes;
-  expect((await found('')).err).toMatch(/can hold 64 GiB, .* 29 days .* raises? it/);
+  expect((await found('--open')).err).toMatch(/can hold 64 GiB, .* 29 days .* raises? it/);
   expect(await limit()).toBeUndefined();
   const again = `genesis new --force --validator ${founders.map((name) => `${name}/validator.json`).join(' ')}`;
   for (const [flags, bytes, note] of [

@@ -18,7 +18,7 @@ afterAll(network.remove);
 test('after a week without blocks, chain time jumps and each write runs once', async () => {
   const { now } = Date;
   const past = vi.spyOn(Date, 'now').mockImplementation(() => now() - outageMs);
-  await network.found('');
+  await network.found('--open');
   await Promise.all(founders.map((name) => start(name, { nodeOptions: wrongClock(-outageMs) })));
   await advances(...founders);
   await network.createTable();

@@ -35,7 +35,7 @@ describe.skipIf(lacksPostgres)('a ledger of 300,000 accounts', () => {
 
   beforeAll(async () => {
     postgres = await startPostgres();
-    await network.found('');
+    await network.found('--open');
     await Promise.all(founders.map((name) => start(name)));
     await network.advances(...founders);
     await timed('the table is loaded', network.createTable);

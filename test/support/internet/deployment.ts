@@ -102,7 +102,7 @@ async function startNetwork(
   const accounts = validators.map(({ user }) => `${hex(user.publicKey)}=1000000000`);
   const begin = new Date(Date.now() - ageMs).toISOString().replace(/\.\d+/, '');
   const words = ['--validator', ...files, '--account', ...accounts, '--begin', begin];
-  await outputOf(validators[0]!.command('genesis', 'new', ...words));
+  await outputOf(validators[0]!.command('genesis', 'new', '--open', ...words));
   if (rules !== undefined) rewriteGenesis(folder, rules);
   await Promise.all(validators.map((node) => node.start()));
   for (const { client } of validators)

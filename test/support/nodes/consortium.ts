@@ -145,9 +145,9 @@ export function newConsortium(members: readonly string[] = founders) {
       `genesis new --validator ${validators} --account ${accounts} --least-bond 10 ${flags}`,
     );
   };
-  /** The same with rules that `genesis new` no longer creates. */
+  /** An open network with rules that `genesis new` no longer creates. */
   const foundWithRules = async (rules: number, flags = '', tokens?: number) => {
-    await found(flags, tokens);
+    await found(`--open ${flags}`, tokens);
     rewriteGenesis(place.directory, rules);
   };
   const remove = async () => {

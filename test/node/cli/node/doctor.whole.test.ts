@@ -174,7 +174,7 @@ describe('for a stopped node', () => {
     const folders = ['v0', 'v1', 'v2', 'v3'];
     for (const folder of folders) await run('node', 'init', '--data-dir', folder);
     const validators = folders.map((folder) => join(folder, 'validator.json'));
-    await run('genesis', 'new', '--validator', ...validators, '--out', 'v0/genesis.cbor');
+    await run('genesis', 'new', '--open', '--validator', ...validators, '--out', 'v0/genesis.cbor');
     const paths = await operatorPaths(join(scratch, 'v0'));
     const { network } = await readGenesis(paths.genesis);
     const api = async (): Promise<Finding> => {

@@ -38,7 +38,7 @@ const four = validators.slice(0, 4);
 const run = (words: string[]) =>
   runWords([nodeInit, nodeStart, genesisNew], words, { directory: folder });
 const made = async (words: string[]) => {
-  const ended = await run(['genesis', 'new', '--force', ...words]);
+  const ended = await run(['genesis', 'new', '--force', '--open', ...words]);
   expect(ended.err).not.toContain('error ');
   expect(ended.exitCode).toBe(0);
   return genesisCodec.decode(new Uint8Array(readFileSync(join(folder, 'genesis.cbor'))));
@@ -85,6 +85,23 @@ test('a genesis has its seats in the given order, and its trust file matches', a
   expect(networkId(other)).not.toEqual(networkId(genesis));
   const later = await made(['--validator', ...four, '--begin', '2031-05-01T12:00:00Z']);
   expect(later.timeMs).toBe(Date.UTC(2031, 4, 1, 12));
+});
+
+test('a genesis is closed unless it is declared open', async () => {
+  const create = (...flags: string[]) =>
+    run(['genesis', 'new', '--force', '--validator', ...four, ...flags]);
+  for (const [flags, closed, admits] of [
+    [[], 'genesis', true],
+    [['--closed'], 'genesis', true],
+    [['--contracts', 'none'], 'genesis', false],
+    [['--open'], null, false],
+    [['--open', '--admit'], null, true],
+  ] as const) {
+    expect((await create(...flags)).exitCode).toBe(0);
+    const file = await readGenesis(join(folder, 'genesis.cbor'));
+    expect([file.closed, file.genesis.admits === true], `${flags}`).toEqual([closed, admits]);
+  }
+  expect((await create('--open', '--closed')).err).toContain('--open contradicts --closed');
 });
 
 test('an existing genesis is not overwritten without --force', async () => {
@@ -397,7 +414,7 @@ test('an invalid start is rejected before anything runs', async () => {
 
 test('warns if the minimum bond lets the tokens buy more seats than may be faulty', async () => {
   const said = async (bond: string) => {
-    const words = ['--account', `${four[0]}=100000`, '--least-bond', bond, '--force'];
+    const words = ['--account', `${four[0]}=100000`, '--least-bond', bond, '--force', '--open'];
     return (await run(['genesis', 'new', '--validator', ...four, ...words])).err;
   };
   expect(await said('50000')).toContain('--least-bond 50001 prevents that');
