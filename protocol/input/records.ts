@@ -125,14 +125,17 @@ export class RecordFilter {
 
   /** Notes about records that the submitter should check. */
   notes(): readonly string[] {
+    return this.findings().map(({ text }) => text);
+  }
+
+  findings(): readonly { readonly kind: RecordKind; readonly text: string }[] {
     return [...this.#found].flatMap(([finding, { count, lines, first }]) => {
       const description = findingText(finding, this.#rule, count === 1);
       if (description === null) return [];
       const more = count > lines.length ? ` and ${count - lines.length} more` : '';
       const which = count === 1 ? `line ${lines[0]}` : `lines ${lines.join(', ')}${more}`;
-      return [
-        `${which}${first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`} ${description}`,
-      ];
+      const shown = first === '' ? '' : ` ("${first}"${count === 1 ? '' : ', …'})`;
+      return [{ kind: finding, text: `${which}${shown} ${description}` }];
     });
   }
 

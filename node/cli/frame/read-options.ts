@@ -1,4 +1,5 @@
 /** The options of all commands that read tables from files. */
+import { acceptedLosses, type LossKind, lossKinds } from '../../engines/reader/losses.ts';
 import { pickReadOptions, type ReadOptions } from '../../engines/reader/options.ts';
 import type { OptionValues } from './command.ts';
 import { usageError } from './error.ts';
@@ -60,11 +61,16 @@ export const readOptions = {
     placeholder: 'NAME',
     describe: 'The sheet of an Excel workbook. Default: the first.',
   },
+  accept: {
+    kind: 'repeated',
+    placeholder: 'LOSS',
+    describe: `Continue despite this problem in a file: ${lossKinds.join(', ')}.`,
+  },
 } as const;
 
 export type ReadValues = OptionValues<typeof readOptions>;
 
-const flags: Readonly<Partial<Record<keyof ReadOptions, string>>> = {
+const flags: Readonly<Record<string, string>> = {
   types: 'type',
   nulls: 'null',
   dateFormat: 'date-format',
@@ -102,10 +108,17 @@ export function readOptionsOf(values: ReadValues): ReadOptions {
       ? Object.fromEntries(byColumn('--date-format', formats, 'FORMAT'))
       : formats[0],
   };
-  return pickReadOptions(given, (name, expected) => {
-    throw usageError(
-      `--${flags[name] ?? name}: expected ${expected}`,
-      'See docs/reference/input-formats.md.',
-    );
-  });
+  return pickReadOptions(given, refuseFlag);
+}
+
+/** @throws CliError USAGE */
+export function acceptOf({ accept }: ReadValues): readonly LossKind[] {
+  return acceptedLosses(accept, (name) => refuseFlag(name, `one of ${lossKinds.join(', ')}`));
+}
+
+function refuseFlag(name: string, expected: string): never {
+  throw usageError(
+    `--${flags[name] ?? name}: expected ${expected}`,
+    'See docs/reference/input-formats.md.',
+  );
 }

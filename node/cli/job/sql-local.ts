@@ -105,7 +105,8 @@ export async function describeTable(
       );
     return print(await firstRows(opened, opened.sources[0]!, Number(values.head), engine.signal));
   }
-  const inputs = tableInputs(opened, opened.sources);
+  // DESCRIBE computes nothing from the rows, so a loss is only a warning.
+  const inputs = tableInputs({ ...opened, accept: undefined }, opened.sources);
   await readReported(
     inputs.map((input) => [input, async () => undefined]),
     engine,

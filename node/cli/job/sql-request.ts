@@ -13,7 +13,7 @@ import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkApart, readableFiles, standardInput } from '../frame/files.ts';
 import { paramsOf } from '../frame/options.ts';
-import { readOptionsOf } from '../frame/read-options.ts';
+import { acceptOf, readOptionsOf } from '../frame/read-options.ts';
 import { engineContext, runJobCommand } from './job-command.ts';
 import type { JobNetworks } from './job-options.ts';
 import { jobPrinter } from './print-events.ts';
@@ -95,6 +95,7 @@ function requestOf(values: SqlValues, context: Context): QueryRequest {
   return {
     query: values.query,
     reading: readOptionsOf(values),
+    accept: acceptOf(values),
     dialect: values.dialect,
     params: paramsOf(values.param),
     sqlVersion: values.sqlVersion === undefined ? undefined : 3,

@@ -8,7 +8,7 @@ import type { TableError } from '../../verifier/tables/error.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { readOptions, readOptionsOf } from '../frame/read-options.ts';
+import { acceptOf, readOptions, readOptionsOf } from '../frame/read-options.ts';
 import { countOption, textOption } from './open.ts';
 
 /** Enough for a few warnings about each column of a wide table. */
@@ -36,11 +36,12 @@ export async function openInputFile(
   const { key, text } = values;
   const reading = readOptionsOf(values);
   if (path === undefined) {
-    if ((key ?? text[0] ?? Object.keys(reading)[0]) === undefined) return undefined;
+    if ((key ?? text[0] ?? values.accept[0] ?? Object.keys(reading)[0]) === undefined)
+      return undefined;
     throw usageError('--key, --text and the other reading options are for a file', hint);
   }
   const { file, options } = await openRowsFile(path, context);
-  return { file, options: { ...reading, key, text, ...options } };
+  return { file, options: { ...reading, key, text, accept: acceptOf(values), ...options } };
 }
 
 /** Each distinct warning about the file is printed once. */

@@ -2,7 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { JobState } from '../../../protocol/ledger/job-record.ts';
-import { programInput } from '../../engines/reader/program-input.ts';
+import { newJobInput } from '../../engines/reader/program-input.ts';
 import { admittedProgram } from '../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../program/input.ts';
 import type { EngineWork } from './arrangement.ts';
@@ -113,7 +113,7 @@ export async function* runJob(
     input:
       input === undefined
         ? null
-        : await programInput(program.bytes, [memoryFile('of the job', input)]),
+        : await newJobInput(program.bytes, [memoryFile('of the job', input)]),
   };
   yield* jobEvents(work, request, options);
 }

@@ -50,7 +50,7 @@ export async function* jsonRows(
     }
     const repeated = keys.repeatedKey ?? parser.repeatedKey;
     if (repeated !== null)
-      repetition ??= `an object in line ${line} repeats the key ${JSON.stringify(repeated.slice(0, 80))}; only the last value of a repeated key is read`;
+      repetition ??= `an object in line ${line} repeats the key ${JSON.stringify(repeated.slice(0, 80))}, so one of its values is lost: rename or remove it`;
     const row: string[] = [];
     for (let at = 0; at < writers.length; at++)
       row[writers[at]!.index] = jsonCell(members[keys.offsets[at]! + 1]!, writers[at]!);
@@ -60,7 +60,7 @@ export async function* jsonRows(
     rowCount += some.length;
     yield utf8(some.map(([text, line]) => rowOf(text, line)).join(''));
   }
-  if (repetition !== null) source.note(repetition);
+  if (repetition !== null) source.lose('repeated-keys', repetition);
   if (rowCount === 1 && holdsTable(shape))
     source.note(
       'the file is a single JSON object, and is read as one row; if the rows are inside it, save them as an array of objects or as JSON Lines (in pandas: orient="records"), or use json_each',

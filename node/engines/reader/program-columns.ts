@@ -4,6 +4,7 @@ import { SqlError } from '../../base/sql-error.ts';
 import { checkColumn } from './check-column.ts';
 import { nameKey } from './column-names.ts';
 import type { DecidedColumn } from './column-type.ts';
+import { acceptedLosses, type LossKind } from './losses.ts';
 import { pickReadOptions, type ReadOptions, readOptionNames } from './options.ts';
 import { decodeText } from './rows.ts';
 import { currencyOf, isNumeric } from './tally.ts';
@@ -11,7 +12,7 @@ import { currencyOf, isNumeric } from './tally.ts';
 /** The reader's messages name the flags of `sql`. */
 export const optionAdvice =
   `a program takes the options for reading in its parameters, as in --params '{"read":{"decimal":","}}'; ` +
-  'likewise "dateFormat":"dmy", "nulls":["-"], "headerLine":0, "sheet", "delimiter", "quote", "escape" ' +
+  'likewise "dateFormat":"dmy", "nulls":["-"], "accept":["totals"], "headerLine":0, "sheet", "delimiter", "quote", "escape" ' +
   'and "comment", with "" for none. The types of its columns are in its program.json';
 
 export type ProgramColumn = {
@@ -23,6 +24,7 @@ export type ProgramColumn = {
 
 export type ProgramReading = {
   readonly options: ReadOptions;
+  readonly accept: readonly LossKind[];
   readonly declared: readonly ProgramColumn[];
 };
 
@@ -30,23 +32,27 @@ function refuseOption(name: string, expected: string): never {
   throw new SqlError('SQL_TABLE', `"${name}" in the parameters is invalid: expected ${expected}`);
 }
 
-function givenOptions(parameters: Uint8Array): ReadOptions {
+function givenOptions(parameters: Uint8Array): ReadOptions & Pick<ProgramReading, 'accept'> {
   let given: { readonly read?: unknown; readonly headerLine?: unknown } | null;
   try {
     given = JSON.parse(decodeText(parameters));
   } catch {
-    return {};
+    return { accept: [] };
   }
   const read = given?.read ?? {};
-  const known: readonly string[] = readOptionNames;
+  const known: readonly string[] = [...readOptionNames, 'accept'];
   if (typeof read !== 'object' || Object.keys(read).some((name) => !known.includes(name)))
     refuseOption('read', `an object with any of ${known.join(', ')}`);
-  return pickReadOptions({ headerLine: given?.headerLine, ...read }, refuseOption);
+  const all = { headerLine: given?.headerLine, accept: undefined, ...read };
+  return {
+    ...pickReadOptions(all, refuseOption),
+    accept: acceptedLosses(all.accept, refuseOption),
+  };
 }
 
 /** @throws SqlError SQL_TABLE for an invalid option */
 export function programReading(columns: TypedColumns, parameters: Uint8Array): ProgramReading {
-  const given = givenOptions(parameters);
+  const { accept, ...given } = givenOptions(parameters);
   const types = new Map(
     Object.entries(given.types ?? {}).map(([name, type]) => [nameKey(name), type]),
   );
@@ -62,7 +68,7 @@ export function programReading(columns: TypedColumns, parameters: Uint8Array): P
     types.set(key, chosen ?? (type === 'number' ? 'real' : type));
     return { name, key, mayMixCurrencies: chosen !== undefined };
   });
-  return { options: { ...given, types: Object.fromEntries(types) }, declared };
+  return { options: { ...given, types: Object.fromEntries(types) }, accept, declared };
 }
 
 /** Returns the warnings about a declared column. @throws SqlError if its values are uncertain */

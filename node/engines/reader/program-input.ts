@@ -11,8 +11,15 @@ export async function programInput(
   program: Uint8Array,
   files: readonly InputFile[],
   typedCells = true,
+  stopsAtLoss = false,
 ): Promise<JobInput> {
   const form = programForm(program);
   if (form.kind !== 'rows-2') return filesInput(files);
-  return (await import('./program-rows.ts')).typedRowsInput(files, form.columns ?? {}, typedCells);
+  const { typedRowsInput } = await import('./program-rows.ts');
+  return typedRowsInput(files, form.columns ?? {}, { typedCells, stopsAtLoss });
+}
+
+/** The input of a job that has not run yet. Reading it stops at a loss that its parameters do not accept. */
+export function newJobInput(program: Uint8Array, files: readonly InputFile[]): Promise<JobInput> {
+  return programInput(program, files, true, true);
 }

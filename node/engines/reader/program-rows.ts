@@ -48,6 +48,8 @@ const heldBytesMax = { file: 64 * 2 ** 20, stream: 384 * 2 ** 20 } as const;
 /** Rows, and the line numbers that the reader has reported since the chunk before. */
 type PlacedRows = { readonly chunk: Uint8Array; readonly lines: readonly number[] };
 
+type ProgramReader = { readonly typedCells: boolean; readonly stopsAtLoss: boolean };
+
 type ExaminedFile = {
   readonly table: TableColumns;
   /** The row numbers of a sheet do not count the line breaks in its cells. */
@@ -67,25 +69,24 @@ type TypedRowsSummary = {
 export function typedRowsInput(
   found: readonly InputFile[],
   columns: TypedColumns,
-  typedCells: boolean,
+  reader: ProgramReader,
 ): JobInput {
   const { files, notes } = tableFiles(found);
-  return cutterInput(files, (job) =>
-    typedRowsCutter(files, columns, { ...job, typedCells }, notes),
-  );
+  return cutterInput(files, (job) => typedRowsCutter(files, columns, { ...job, ...reader }, notes));
 }
 
 function typedRowsCutter(
   files: readonly InputFile[],
   columns: TypedColumns,
-  job: InputOf & Pick<FileRequest, 'typedCells'>,
+  job: InputOf & ProgramReader,
   skipped: readonly string[],
 ): FileCutter<TypedRowsSummary> {
   const reading = programReading(columns, job.parameters);
   const { options, declared } = reading;
   const { cut } = programManifest(job.program);
   const named = new Set(declared.map(({ key }) => key));
-  const request: FileRequest = { ...job, options, named, receiver: 'program' };
+  const accept = job.stopsAtLoss ? reading.accept : undefined;
+  const request: FileRequest = { ...job, options, accept, named, receiver: 'program' };
   const taken: TypedRowsSummary[] = [];
   return {
     form: ['rows-2', reading, cut, job.typedCells],

@@ -8,6 +8,7 @@
  * - Meanwhile, each column collects *evidence*: the first cell of each kind (`tally.ts`).
  * - After the last file, the evidence decides the column's type and notation (`column-type.ts`). A column
  *   that has several readings stays text, and `check-column.ts` refuses the uses that depend on them.
+ * - A finding that makes a result wrong, such as a row of totals, stops the reading (`losses.ts`).
  * - The SQL engine, or `values.ts`, converts cells to values by that type and notation.
  *
  * Verifiers compare a receipt with their own copy of a file. So once this version is released, the rows
@@ -24,6 +25,7 @@ import { settleDecimalSigns } from './decimal-sign.ts';
 import { decoded } from './decode.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
 import { surveyText } from './kernel.ts';
+import { type LossOptions, lossCheck } from './losses.ts';
 import { narrowed } from './narrow.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
@@ -33,20 +35,21 @@ import type { FormatContext, RowChunks, SeekableFile } from './source.ts';
 /** Parquet and Excel files have their index at the end, so a stream of one is held in memory. */
 const bufferedBytesMax = 384 * 1024 * 1024;
 
-export type FileRequest = Pick<InputOf, 'signal' | 'onRead'> & {
-  readonly options: ReadOptions;
-  readonly receiver: CsvRequest['receiver'];
-  /** The names that the user refers to, as keys. They select optional columns such as `filename`. */
-  readonly named?: ReadonlySet<string>;
-  /** Whether the columns that are not `named` may be left out. */
-  readonly isProjected?: boolean;
-  /** False for version 2, which reads a sheet as CSV and markup as text. Default: true. */
-  readonly typedCells?: boolean;
-  /** Column names that help to recognize the header row. */
-  readonly expected?: readonly string[];
-  /** Receives the line or row number of each row, before the chunk that contains it. */
-  readonly onRow?: (position: number) => void;
-};
+export type FileRequest = Pick<InputOf, 'signal' | 'onRead'> &
+  LossOptions & {
+    readonly options: ReadOptions;
+    readonly receiver: CsvRequest['receiver'];
+    /** The names that the user refers to, as keys. They select optional columns such as `filename`. */
+    readonly named?: ReadonlySet<string>;
+    /** Whether the columns that are not `named` may be left out. */
+    readonly isProjected?: boolean;
+    /** False for version 2, which reads a sheet as CSV and markup as text. Default: true. */
+    readonly typedCells?: boolean;
+    /** Column names that help to recognize the header row. */
+    readonly expected?: readonly string[];
+    /** Receives the line or row number of each row, before the chunk that contains it. */
+    readonly onRow?: (position: number) => void;
+  };
 
 /** `columns` and `notes` are complete once `rows` has ended. */
 export type OpenedFile = {
@@ -65,11 +68,13 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
   const columns = new FileColumns(path, layout, options, pathColumns(file, named));
   const notes: string[] = [];
   const note = (text: string): void => void notes.push(`${path}: ${text}`);
+  const lose = lossCheck(path, request.accept, note);
   const isNeeded = (index: number): boolean =>
     request.isProjected !== true || named.has(nameKey(columns.names.all[index]!));
   const source: FormatContext = {
     path,
     note,
+    lose,
     writersOf: (names) => columns.indexesOf(names).map((index) => columns.writer(index)),
     isNeeded: (index) => {
       columns.isPartial ||= !isNeeded(index);
@@ -86,6 +91,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
       columns,
       options,
       note,
+      lose,
       expected,
       receiver,
       onRow,

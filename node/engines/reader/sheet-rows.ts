@@ -3,10 +3,11 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { shownCells, type TableLayout, tableLayout } from '../../../protocol/input/header-row.ts';
 import { headerWidth } from '../../../protocol/input/records.ts';
-import { type CsvRequest, totalsBytesMax, totalsNotes } from './csv/csv.ts';
+import type { CsvRequest } from './csv/csv.ts';
 import { correctedLayout, isBlank, mayBeData } from './csv/header.ts';
 import { escapeCell } from './rows.ts';
 import type { RowChunks } from './source.ts';
+import { TotalsSearch } from './totals.ts';
 import { columnName, type SheetCells } from './workbook/cells.ts';
 
 /** The number of rows from which the header row is inferred. */
@@ -123,21 +124,25 @@ function* dataRows(
   }
 }
 
-function sheetTotals(sheet: SheetCells, layout: TableLayout, request: CsvRequest): string[] {
-  if (sheet.textLength + sheet.width * sheet.height > totalsBytesMax) return [];
+/** @throws SqlError INPUT_LOSS */
+function checkTotals(sheet: SheetCells, layout: TableLayout, request: CsvRequest): void {
+  const totals = new TotalsSearch(layout, request);
   let records = '';
   // Without line breaks in cells, each row counts as one line.
   const flat = (text: string): string => text && escapeCell(text.replaceAll('\n', ' '));
-  for (let row = layout.lines[0]!; row <= sheet.height; row++)
-    records += `${sheet.row(row).map(flat).join('\t')}\n`;
-  return totalsNotes([utf8(records)], layout, request.receiver).map(
-    (text) => `in ${sheet.name}, ${text.replace(/^line/, 'row')}`,
-  );
+  for (let row = layout.lines[0]!; row <= sheet.height; row++) {
+    const cells = sheet.row(row);
+    records += `${isComment(cells, request) ? '' : cells.map(flat).join('\t')}\n`;
+    if (records.length < chunkLength && row < sheet.height) continue;
+    totals.push(utf8(records));
+    records = '';
+  }
+  totals.finish((text) => `in ${sheet.name}, ${text.replace(/^line/, 'row')}`);
 }
 
-/** @throws SqlError SQL_TABLE; InputError INPUT_HEADER */
+/** @throws SqlError SQL_TABLE, INPUT_LOSS; InputError INPUT_HEADER */
 export async function* sheetRows(sheet: SheetCells, request: CsvRequest): RowChunks {
-  const { columns, onRow, note } = request;
+  const { columns, onRow, note, lose } = request;
   const layout = sheetLayout(sheet, request);
   const firstRow = layout.lines[layout.dataFrom]!;
   const names =
@@ -155,12 +160,16 @@ export async function* sheetRows(sheet: SheetCells, request: CsvRequest): RowChu
       sheet.address(row, column),
       `is in a column without a header, which is read as ${columns.names.all[indexes[names.length]!]}`,
     );
-  for (const { top, left, bottom, right } of sheet.merged)
-    if (bottom >= firstRow && top <= sheet.height && writers.has(left))
-      remarks.add(
-        `${sheet.address(top, left)}:${columnName(right)}${bottom}`,
-        'is merged, so only its first cell has the value; if the value applies to all its cells, unmerge and fill them',
-      );
+  // A range within one row is only a wide cell.
+  const merged = sheet.merged.find(
+    ({ top, left, bottom }) =>
+      bottom > top && bottom >= firstRow && top < sheet.height && writers.has(left),
+  );
+  if (merged !== undefined)
+    lose(
+      'merged-cells',
+      `${sheet.address(merged.top, merged.left)}:${columnName(merged.right)}${merged.bottom} is merged, so only its first row has the value: unmerge and fill the cells`,
+    );
   const cells = new Array<string>(Math.max(-1, ...indexes) + 1);
   let chunk = '';
   for (const row of dataRows(sheet, layout, names, request, remarks)) {
@@ -181,5 +190,6 @@ export async function* sheetRows(sheet: SheetCells, request: CsvRequest): RowChu
     chunk = '';
   }
   yield utf8(chunk);
-  for (const text of [...remarks.notes(), ...sheetTotals(sheet, layout, request)]) note(text);
+  for (const text of remarks.notes()) note(text);
+  checkTotals(sheet, layout, request);
 }

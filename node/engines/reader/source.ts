@@ -1,4 +1,5 @@
 /** The interface between the reader and its file formats. */
+import type { ReportLoss } from './losses.ts';
 import type { ColumnType } from './options.ts';
 
 /** Chunks that consist of complete rows, in the format of `rows.ts`. */
@@ -42,8 +43,9 @@ export type FormatContext = {
   readonly isNeeded: (index: number) => boolean;
   /** Must be called once before the cells of each row, with its line or row number from 1. */
   readonly startRow: (position: number) => void;
-  /** Adds a warning about the file. */
+  /** Adds a warning about the file. It must not describe a wrong result or a lost value. */
   readonly note: (text: string) => void;
+  readonly lose: ReportLoss;
 };
 
 /** A file that can be read in any order. */

@@ -35,6 +35,7 @@ import {
   type ReadItem,
 } from '../../program/input.ts';
 import { nameKey } from '../reader/column-names.ts';
+import type { LossOptions } from '../reader/losses.ts';
 import {
   currentVersions,
   pickVersions,
@@ -91,7 +92,7 @@ export async function sqlJob(
   engine: Uint8Array,
   query: SqlQuery,
   named: readonly (SqlSource & { readonly data?: unknown })[],
-  given: QueryReading,
+  { accept, ...given }: QueryReading & LossOptions,
   signal?: AbortSignal,
   obstacle?: string,
   warningsOf: (
@@ -107,7 +108,7 @@ export async function sqlJob(
     large.data !== undefined && readerFeatures(versions).projection
       ? { ...given, allColumns: true }
       : given;
-  const request = { query, ...versions, options, obstacle };
+  const request = { query, ...versions, options, accept, obstacle };
   const linked: SmallTable[] = [];
   for (const source of sources.filter((one) => one !== large))
     linked.push(await smallTable(request, source, signal));

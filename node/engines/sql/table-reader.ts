@@ -9,6 +9,7 @@ import { nameKey } from '../reader/column-names.ts';
 import { type DecidedColumn, withNesting } from '../reader/column-type.ts';
 import { type ColumnsOfFile, TableColumns } from '../reader/columns.ts';
 import { exportedTypes, withExportedType } from '../reader/exported.ts';
+import type { LossOptions } from '../reader/losses.ts';
 import { type ReadOptions, readOptionNames } from '../reader/options.ts';
 import { pathColumns } from '../reader/path-columns.ts';
 import { readFile } from '../reader/read-file.ts';
@@ -85,7 +86,7 @@ export type QueryTableReader<Found = unknown> = {
 export function tableReader(
   query: SqlQuery,
   given: QueryReading,
-  versions: SqlVersions,
+  { accept, ...versions }: SqlVersions & LossOptions,
   tableName = '',
 ): QueryTableReader<ColumnsOfFile> {
   const { dialect, params: _, ...options } = { ...given, ...query.reading };
@@ -116,13 +117,14 @@ export function tableReader(
   let lastFile: FileWithWarnings | undefined;
   return {
     isPartial: () => isPartial,
-    form: [`sql-${versions.reader}`, options, isProjected ? [...named] : null],
+    form: [`sql-${versions.reader}`, options, isProjected ? [...named] : null, accept],
     context: (file) => JSON.stringify([table.layout(), pathColumns(file, named)]),
     select: tableFiles,
     cut: async (file, job, keep) => {
       const { rows, columns, notes } = readFile(file, table.layout(), {
         ...job,
         options,
+        accept,
         named,
         isProjected,
         typedCells: readerFeatures(versions).typedCells,

@@ -3,6 +3,7 @@
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { SqlError } from '../../base/sql-error.ts';
+import type { LossOptions } from '../reader/losses.ts';
 import { pickReadOptions } from '../reader/options.ts';
 import { legacyVersions, plannerFeatures, readerFeatures, type SqlVersions } from './features.ts';
 import { firstReader, type TableOptions } from './legacy/read-table.ts';
@@ -34,10 +35,11 @@ export function knownEngine(engine: Uint8Array): KnownEngine | undefined {
 }
 
 /** A query, and how its files are read. */
-export type VersionedQuery = SqlVersions & {
-  readonly query: SqlQuery;
-  readonly options: QueryReading;
-};
+export type VersionedQuery = SqlVersions &
+  LossOptions & {
+    readonly query: SqlQuery;
+    readonly options: QueryReading;
+  };
 
 /**
  * @param table - The name of the table whose rows will be read, which may select a sheet.

@@ -3,13 +3,14 @@ import { parseJson } from '../../../protocol/json.ts';
 import { plainText } from '../../base/text.ts';
 import { decoded } from '../../engines/reader/decode.ts';
 import { jsonObjects } from '../../engines/reader/json.ts';
+import { type LossOptions, lossCheck } from '../../engines/reader/losses.ts';
 import { unpacked } from '../../program/decompress.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { TableMessage, TableRow } from './batch.ts';
 import { quoted, TableError } from './error.ts';
 import { keepsDigits } from './exact-number.ts';
 
-export type ReadingOptions = {
+export type ReadingOptions = LossOptions & {
   /** Receives notes about the file, each time the file is read. */
   readonly note: (text: string) => void;
   readonly signal?: AbortSignal;
@@ -37,14 +38,16 @@ function roundedNumber(json: string): string | undefined {
 }
 
 export async function* objectsOf(file: InputFile, options: ReadingOptions) {
+  const lose = lossCheck(file.path, options.accept, options.note);
   let rounded: string | undefined;
   for await (const some of jsonObjects(textOf(file, options), (...why) => refuse(file, ...why)))
     yield some.map(([text, line]): readonly [Fields, number] => {
       if (rounded === undefined) {
         rounded = roundedNumber(text);
         if (rounded !== undefined)
-          options.note(
-            `line ${line} has the number ${quoted(rounded)}, which is rounded to ${Number(rounded)}; to keep all digits, write it as a string`,
+          lose(
+            'rounding',
+            `line ${line} has the number ${quoted(rounded)}, which is rounded to ${Number(rounded)}: write it as a string`,
           );
       }
       try {

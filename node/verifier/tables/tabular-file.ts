@@ -34,11 +34,11 @@ function openRows(
   options: RowFileOptions,
   onRow: (line: number) => void,
 ): OpenedFile {
-  const { key = 'key', signal } = options;
+  const { key = 'key', signal, accept } = options;
   const opened = readFile(
     file,
     { names: [], spellings: [] },
-    { options, receiver: 'table', expected: [key], onRow, ...(signal && { signal }) },
+    { options, accept, receiver: 'table', expected: [key], onRow, ...(signal && { signal }) },
   );
   async function* rows(): RowChunks {
     try {

@@ -48,6 +48,7 @@ async function recorded(
     isNeeded: (index) => needed?.includes(names[index]!) ?? true,
     startRow: () => {},
     note: (text) => void notes.push(text),
+    lose: (_, text) => void notes.push(text),
   });
   for await (const chunk of chunks)
     for (const line of new TextDecoder().decode(chunk).split('\n').slice(0, -1))

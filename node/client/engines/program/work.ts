@@ -16,7 +16,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { isTableForm, programForm } from '../../../../protocol/input/form.ts';
 import { readBundle } from '../../../../protocol/receipt/job/bundle.ts';
-import { programInput } from '../../../engines/reader/program-input.ts';
+import { newJobInput } from '../../../engines/reader/program-input.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import { builtBy, claimsSameSource } from '../../../program/build-hint.ts';
 import { ClientError } from '../../../program/error.ts';
@@ -87,7 +87,7 @@ export async function programWork(
     throw new ClientError({ code: 'INPUT_NEEDLESS', program: program.name });
   if (table !== undefined) return { ...work, ...(await pagesOf(table, program, context)) };
   const { files, data } = await openInput(request, isWhole, context);
-  return { ...work, input: await programInput(program.bytes, files), data };
+  return { ...work, input: await newJobInput(program.bytes, files), data };
 }
 
 /**

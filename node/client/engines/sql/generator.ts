@@ -1,6 +1,7 @@
 /** Runs a SQL query on a network, from its tables to the verified rows: `runSql`. */
 
 import { SqlError } from '../../../base/sql-error.ts';
+import { acceptedLosses, type LossOptions } from '../../../engines/reader/losses.ts';
 import {
   pickReadOptions,
   type ReadOptions,
@@ -22,6 +23,7 @@ import type { QueryPreference } from './arrange.ts';
 /** The query, input and settings for {@link runSql}. */
 export type SqlRequest = JobSettings &
   ReadOptions &
+  LossOptions &
   QueryChoices & {
     /** One SELECT statement. */
     readonly query: string;
@@ -54,7 +56,7 @@ export function runSql(
   request: SqlRequest,
   options: RunOptions,
 ): AsyncGenerator<SqlEvent, void, undefined> {
-  const names = ['query', 'tables', 'engine', 'dialect', 'params', 'sqlVersion'];
+  const names = ['query', 'tables', 'engine', 'dialect', 'params', 'sqlVersion', 'accept'];
   checkJobCall('runSql', request, options, [...names, ...readOptionNames]);
   return queryEvents(request, options, { prefersOneJob: true });
 }
@@ -84,9 +86,11 @@ export async function* queryEvents(
       ),
     };
   };
-  const reading = pickReadOptions(request, (name, expected) => {
+  const refuse = (name: string, expected: string): never => {
     throw new RangeError(`${name}: expected ${expected}`);
-  });
+  };
+  const reading = pickReadOptions(request, refuse);
+  const accept = acceptedLosses(request.accept, refuse);
   const filesOf = async (names: readonly string[]) => names.map(sourceOf);
   const { signal = new AbortController().signal } = options;
   const work = await queryWork(
@@ -95,6 +99,7 @@ export async function* queryEvents(
       ...preference,
       query,
       reading,
+      accept,
       engine,
       dialect,
       params,

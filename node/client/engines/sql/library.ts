@@ -1,5 +1,6 @@
 /** The function `sql` of `anwansi/client`. */
 
+import { acceptedLosses, type LossOptions } from '../../../engines/reader/losses.ts';
 import {
   pickReadOptions,
   type ReadOptions,
@@ -15,6 +16,7 @@ import type { JobFile } from '../../jobs/open-files.ts';
 /** The options of {@link sql}. */
 export type QueryOptions = CallOptions &
   ReadOptions &
+  LossOptions &
   QueryChoices & {
     /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
     readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
@@ -49,6 +51,7 @@ const optionNames = [
   'dialect',
   'params',
   'sqlVersion',
+  'accept',
   ...readOptionNames,
 ] as const satisfies readonly (keyof QueryOptions)[];
 
@@ -84,12 +87,13 @@ export async function sql<Row = QueryRow>(
         'the engine option is required outside Node',
         'Pass what sqlEngine() returns in Node.',
       );
-    const reading = pickReadOptions(options, (name, expected) => {
+    const refuse = (name: string, expected: string): never => {
       throw new JobError({ code: 'USAGE', message: `${name}: expected ${expected}` });
-    });
+    };
     const request = {
       query,
-      reading,
+      reading: pickReadOptions(options, refuse),
+      accept: acceptedLosses(options.accept, refuse),
       since,
       dialect,
       params,

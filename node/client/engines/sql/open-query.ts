@@ -3,6 +3,7 @@
 import { bundleBytesMax, claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programManifest } from '../../../../protocol/wasm/manifest.ts';
 import { SqlError } from '../../../base/sql-error.ts';
+import type { LossKind } from '../../../engines/reader/losses.ts';
 import type { ReadOptions } from '../../../engines/reader/options.ts';
 import { plannedDialectWarning } from '../../../engines/sql/agreement.ts';
 import { sqlEngine } from '../../../engines/sql/engine.ts';
@@ -31,6 +32,8 @@ export type QueryRequest = SourceRequest &
   QueryChoices & {
     readonly query: string;
     readonly reading: ReadOptions;
+    /** Default: no loss is accepted. */
+    readonly accept?: readonly LossKind[];
     /** The file of earlier receipts that this run continues. */
     readonly since?: string | undefined;
     /** SQLite as a program. Default: it is linked from its package, which needs Node. */
@@ -57,7 +60,7 @@ export async function openQuery(
   const hasDataSet =
     readerFeatures(versions).projection && sources.some(({ data }) => data !== undefined);
   const options = hasDataSet ? { ...reading, allColumns: true as const } : reading;
-  return { query, ...versions, options, sources, proof, engine };
+  return { query, ...versions, options, accept: request.accept ?? [], sources, proof, engine };
 }
 
 /** The earlier versions have only SQLite's dialect, and do not record it. */
@@ -88,7 +91,7 @@ export function engineProgram(bytes: Uint8Array): Program {
  * @param obstacle - What rules out stages, such as `--detach`.
  */
 export async function linkedWork(
-  { engine, query, sources, options }: OpenedQuery,
+  { engine, query, sources, options, accept }: OpenedQuery,
   obstacle: string,
   signal: AbortSignal,
 ): Promise<Pick<JobWork, 'program' | 'data'> & Pick<SqlJob, 'input' | 'explanation'>> {
@@ -96,7 +99,7 @@ export async function linkedWork(
     engine,
     query,
     sources,
-    options,
+    { ...options, accept },
     signal,
     obstacle,
     plannedDialectWarning,

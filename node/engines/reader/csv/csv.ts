@@ -10,12 +10,11 @@
  * Every line that is left out and could be data gets a note. Quotes that do not fit the dialect are never
  * repaired: they are an error if rows could be lost, and otherwise make their column unusable.
  */
-import type { TableLayout } from '../../../../protocol/input/header-row.ts';
-import { RecordFilter } from '../../../../protocol/input/records.ts';
 import { SqlError } from '../../../base/sql-error.ts';
 import { peeked } from '../../../program/decompress.ts';
 import { writersMarkers } from '../columns.ts';
 import { chunkBytesMax } from '../kernel.ts';
+import { TotalsSearch } from '../totals.ts';
 import { type DetectedCsv, detectDialect } from './dialect.ts';
 import { findHeader } from './header.ts';
 import { type QuoteFault, RecordSplitter } from './records.ts';
@@ -23,8 +22,6 @@ import { type CsvReading, RecordScanner } from './scanner.ts';
 
 /** Leading comments, the header row and the sample must be within this many bytes. */
 const headBytes = 1024 * 1024;
-/** Rows of totals occur in spreadsheets, which are small. Looking for them triples the reading time. */
-export const totalsBytesMax: number = 2 * 1024 * 1024;
 
 export type CsvRequest = CsvReading & {
   readonly path: string;
@@ -39,7 +36,7 @@ export async function* csvRows(
   given: AsyncIterable<Uint8Array>,
   request: CsvRequest,
 ): AsyncGenerator<Uint8Array, string, undefined> {
-  const { options, note, receiver } = request;
+  const { options, note } = request;
   const [start, texts] = await peeked(given, headBytes + 1);
   const sample = detectDialect(start.subarray(0, headBytes), start.length <= headBytes, options);
   const header = findHeader(sample, options, request.expected);
@@ -53,11 +50,9 @@ export async function* csvRows(
       return;
     if (fault.line >= dataLine) reportQuotes(fault, scanner.indexes[fault.column], request);
   });
-  const small: Uint8Array[] = [];
-  let bytes = 0;
+  const totals = new TotalsSearch(header.layout, request);
   const scan = (records: Uint8Array): Uint8Array => {
-    bytes += records.length;
-    if (bytes <= totalsBytesMax) small.push(records);
+    totals.push(records);
     return scanner.push(records);
   };
   let skipped = sample.skipped.bytes;
@@ -66,27 +61,11 @@ export async function* csvRows(
       yield scan(splitter.push(text.subarray(at, at + chunkBytesMax)));
     skipped = Math.max(0, skipped - text.length);
   }
-  yield scan(splitter.push(new Uint8Array(0), true));
-  if (bytes <= totalsBytesMax) totalsNotes(small, header.layout, receiver).forEach(note);
-  scanner.finish();
-  return sample.dialect.delimiter;
-}
-
-/** The warnings about records that look like totals. */
-export function totalsNotes(
-  chunks: readonly Uint8Array[],
-  layout: TableLayout,
-  receiver: string,
-): readonly string[] {
-  const totals = new RecordFilter(layout, {
-    action: 'report',
-    plain: [],
-    keepsTotals: false,
-    receiver,
-  });
-  for (const records of chunks) totals.push(records);
+  const unterminated = splitter.push(new Uint8Array(0), true);
+  yield scan(unterminated);
   totals.finish();
-  return totals.notes();
+  scanner.finish(unterminated.length > 0);
+  return sample.dialect.delimiter;
 }
 
 /** Reports what was detected, and adds the NULL marker that goes with the file's quoting. */

@@ -5,6 +5,7 @@ import { SqlError } from '../../../base/sql-error.ts';
 import { CellCounter } from '../cell-counter.ts';
 import type { FileColumns } from '../columns.ts';
 import { locateCells } from '../kernel.ts';
+import type { ReportLoss } from '../losses.ts';
 import { completeBytes } from '../narrow.ts';
 import type { ReadOptions } from '../options.ts';
 import { decodeText, hasByte, splitRows } from '../rows.ts';
@@ -19,11 +20,13 @@ const backslash = 92;
 const markStart = 0xef;
 /** No table has this many empty lines in a row, but a small compressed file can have billions. */
 const emptyLinesMax = 2 ** 24;
+const fewerCells = 'has fewer cells than the header row; the missing cells are NULL';
 
 export type CsvReading = {
   readonly columns: FileColumns;
   readonly options: ReadOptions;
   readonly note: (text: string) => void;
+  readonly lose: ReportLoss;
   readonly onRow: ((line: number) => void) | undefined;
   /** Other columns need to be counted only at the start of the file. */
   readonly isNeeded: (index: number) => boolean;
@@ -49,6 +52,8 @@ export class RecordScanner {
   #bytes = 0;
   #index = 0;
   #emptyLines = 0;
+  /** The last row, if it lacks cells. */
+  #shortRow: { readonly line: number; readonly cellCount: number } | null = null;
 
   constructor({ layout, names }: CsvHeader, hasComments: boolean, reading: CsvReading) {
     const { columns, options } = reading;
@@ -82,6 +87,7 @@ export class RecordScanner {
       let end = start;
       if (this.#isData(records, start)) {
         this.#emptyLines = 0;
+        this.#shortRow = null;
         onRow?.(columns.position);
         if (isLocated && start >= completeEnd) {
           for (let at = 0; at < counters.length; at++)
@@ -100,7 +106,18 @@ export class RecordScanner {
     return this.#reordered(kept === 0 ? records : joinBytes([...parts, records.subarray(kept)]));
   }
 
-  finish(): void {
+  /** @param isUnterminated - Whether the last line has no line break. @throws SqlError INPUT_LOSS */
+  finish(isUnterminated: boolean): void {
+    const last = this.#shortRow;
+    // Some files leave out empty cells at the end of their rows. In others, only a footnote does that.
+    const isFootnote = last?.cellCount === 1 && this.#remarks.get(fewerCells)!.count === 1;
+    if (last !== null && (isUnterminated || isFootnote)) {
+      if (--this.#remarks.get(fewerCells)!.count === 0) this.#remarks.delete(fewerCells);
+      this.#reading.lose(
+        'short-row',
+        `the last row, in line ${last.line}, has fewer cells than the header row, so the file is cut off or ends with a footnote: get the whole file, or delete that line`,
+      );
+    }
     for (const [what, { line, count }] of this.#remarks)
       this.#reading.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
   }
@@ -112,8 +129,10 @@ export class RecordScanner {
     for (let column = 0; column < counters.length; column++) {
       at = counters[column]!.count(records, at + 1);
       if (records[at] !== lineFeed) continue;
-      if (column + 1 < counters.length)
-        this.#remark('has fewer cells than the header row; the missing cells are NULL');
+      if (column + 1 < counters.length) {
+        this.#remark(fewerCells);
+        this.#shortRow = { line: this.#reading.columns.position, cellCount: column + 1 };
+      }
       return at;
     }
     const end = skipBlanks(records, at + 1);

@@ -29,7 +29,7 @@ const mergePattern =
 const plainCell =
   /<c r="([A-Z]+)(\d+)"(?: s="(\d+)")?(?: t="(\w+)")?>(?:<v>([\w.+-]{1,99})<\/v>|<is><t>([^<&\r]{1,999})<\/t><\/is>)<\/c>/y;
 
-export type SheetSource = Pick<FormatContext, 'path' | 'note'>;
+export type SheetSource = Pick<FormatContext, 'path' | 'note' | 'lose'>;
 
 /** A `clock` is a time or a duration. Dates and booleans are `text`, in a spelling that has one meaning. */
 export type SheetCellType = 'number' | 'clock' | 'text';
@@ -114,7 +114,7 @@ export function readCells(
   { name, xml }: { readonly name: string; readonly xml: string },
   sharedString: (index: number) => string,
   book: Workbook,
-  { path, note }: SheetSource,
+  { path, note, lose }: SheetSource,
 ): SheetCells {
   const sheet = new SheetCells(name);
   const errors = { count: 0, first: '' };
@@ -204,7 +204,8 @@ export function readCells(
       `${cells(missing.count)} a formula without a saved result, starting with ${missing.first}; such a cell is read as ${uncalculated} until you ${advice}`,
     );
   if (book.needsCalculation && formulas.zeros > 0 && formulas.zeros === formulas.count)
-    note(
+    lose(
+      'zero-formulas',
       `every formula of ${sheet.name} has the saved result 0, and was probably never calculated: ${advice}`,
     );
   return sheet;

@@ -16,7 +16,8 @@ const part = 'xl/worksheets/sheet1.xml';
 
 async function read(bytes: Uint8Array, sheet?: string): Promise<{ csv: string; notes: string[] }> {
   const notes: string[] = [];
-  const source = { path: 'file', note: (text: string) => void notes.push(text) };
+  const note = (text: string): void => void notes.push(text);
+  const source = { path: 'file', note, lose: (_: string, text: string) => note(text) };
   let csv = '';
   for await (const chunk of sheetAsCsv(await readSheet(seekable(bytes), sheet, source)))
     csv += Buffer.from(chunk);
