@@ -5,13 +5,13 @@ import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { parserOf } from './inputs.ts';
 import { inspectRows } from './inspect.ts';
-import { settingsKey, textHash } from './keys.ts';
-import { migrationText } from './migrations.ts';
+import { settingsKey } from './keys.ts';
+import { outlineOf } from './outline.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
 import { finishRepairs, repairRows } from './repair.ts';
 import { databasesOf } from './rows.ts';
 import type { PlainRows, RunningCall, RuntimeFunctions } from './runtime.ts';
-import type { IdPartType, OperationKind, TableDefinition, TableOperation } from './types.ts';
+import type { OperationKind, TableDefinition, TableOperation } from './types.ts';
 
 /** The context that the runtime gives to `transact`. */
 type PlainContext = {
@@ -23,6 +23,8 @@ type PlainContext = {
   readonly refuse: (reason: string) => never;
 };
 type PlainTransact = (message: unknown, rows: PlainRows, context: PlainContext) => unknown;
+
+export type { DefinitionOutline } from './outline.ts';
 export type PlainProgram = { readonly transact: PlainTransact; readonly step: PlainStep };
 
 /** The parts of the runtime, `anwansi:requests` and `anwansi:crypto` that a definition needs. */
@@ -38,18 +40,6 @@ export type ProvidedFunctions = RuntimeFunctions & {
   readonly hashJson: (text: string) => string;
 };
 
-/** The reply to `$describe`, for callers that do not have the definition. */
-export type DefinitionOutline = {
-  readonly operations: Readonly<Record<string, OperationKind>>;
-  readonly indexes: Readonly<Record<string, readonly string[]>>;
-  /** The remaining fields are missing in runtime 2, and if the definition has no such thing. */
-  readonly counters?: readonly string[];
-  readonly idParts?: Readonly<Record<string, readonly IdPartType[]>>;
-  /** By COLLECTION.INDEX, a hash of the source text of its functions. */
-  readonly indexSources?: Readonly<Record<string, { hash: number; isUnique: boolean }>>;
-  /** `from` is the former collection of a move. */
-  readonly migrations?: readonly { readonly text: string; readonly from?: string }[];
-};
 /** The reply to `prepare`: what the messages of a bulk operation or an import need. */
 export type PreparedBulk = { readonly collection: string; readonly settings: unknown };
 
@@ -63,36 +53,6 @@ const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
   bulk: ['prepare'],
   import: ['prepare'],
 };
-
-/** The bundler appends a number to a variable whose name is also in use elsewhere. */
-const sourceHash = (text: string): number =>
-  textHash(text.replace(/(?<![\w$.'"`])([A-Za-z_$]+)\d+\b/g, '$1'));
-
-function outlineOf({ data, operations }: TableDefinition): DefinitionOutline {
-  const kinds = Object.entries(operations).map(([name, { kind }]) => [name, kind]);
-  const indexes = Object.entries(data.rows).map(([name, one]) => [name, Object.keys(one.indexes)]);
-  const idParts = Object.entries(data.rows).flatMap(([name, one]) =>
-    one.idParts ? [[name, one.idParts]] : [],
-  );
-  const indexSources = Object.entries(data.rows).flatMap(([name, one]) =>
-    Object.entries(one.indexes).map(([index, { group, sort, unique }]) => [
-      `${name}.${index}`,
-      { hash: sourceHash(`${group} ${sort}`), isUnique: unique === true },
-    ]),
-  );
-  const migrations = data.migrations?.map((one) => ({
-    text: migrationText(one),
-    ...('from' in one && { from: one.from }),
-  }));
-  return {
-    operations: Object.fromEntries(kinds),
-    indexes: Object.fromEntries(indexes),
-    ...(data.counters && { counters: Object.keys(data.counters) }),
-    ...(idParts.length > 0 && { idParts: Object.fromEntries(idParts) }),
-    ...(indexSources.length > 0 && { indexSources: Object.fromEntries(indexSources) }),
-    ...(migrations && { migrations }),
-  };
-}
 
 type MessageHandler = (message: Record<string, unknown>, context: PlainContext) => unknown;
 

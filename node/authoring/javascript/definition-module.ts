@@ -3,7 +3,8 @@
  * project's packages, so a program's id does not depend on how Anwansi was installed or compiled.
  */
 import { readFileSync } from 'node:fs';
-import type { OnLoadResult } from 'esbuild';
+import { fileURLToPath } from 'node:url';
+import { build, type OnLoadResult } from 'esbuild';
 import { definitionFolder } from './runtime-files.ts';
 
 export const definitionModules: Readonly<Record<string, string>> = {
@@ -30,7 +31,23 @@ const generated: Readonly<Record<string, string>> = {
 export function definitionScript(entry: string): string {
   return `import { programOfDefinition, provided } from 'anwansi:definition';
     import definition from './${entry}';
-    export const { transact, step } = programOfDefinition(definition, provided);`;
+    export const { transact, step } = programOfDefinition(definition, provided);
+    export { definition };`;
+}
+
+/** A module that exports `describe`, which takes the exports of that script and returns the JSON of its outline. */
+export async function outlineScript(): Promise<string> {
+  const contents = `import { fullOutlineOf } from './outline.ts';
+    export const describe = ({ definition }) => JSON.stringify(fullOutlineOf(definition));`;
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: fileURLToPath(definitionFolder) },
+    bundle: true,
+    write: false,
+    format: 'esm',
+    target: 'es2023',
+    tsconfigRaw: {},
+  });
+  return outputFiles[0]!.text;
 }
 
 export function loadDefinitionFile(path: string): OnLoadResult {

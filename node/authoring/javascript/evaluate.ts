@@ -9,7 +9,8 @@ import { link, pageBytes } from '../../program/linker/link.ts';
 import { type Global, engine as host, type Memory } from '../../sandbox/executor/engine.ts';
 import { programImports } from '../../sandbox/executor/read-import.ts';
 import { buildFailed } from '../languages/compiler.ts';
-import type { Bundle } from './bundle.ts';
+import { type Bundle, isDefinition } from './bundle.ts';
+import { outlineScript } from './definition-module.ts';
 import type { OpenedEngine } from './engine.ts';
 import { clearFreeMemory } from './free-memory.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
@@ -51,6 +52,8 @@ export type Evaluated = {
   readonly warnings: readonly string[];
   /** The fuel that it took to parse `now` and run its top-level statements. */
   readonly startFuel: bigint;
+  /** The JSON of the outline, if `now` is a definition. */
+  readonly outline: string | null;
 };
 
 /** Fuel for the top-level statements: a few seconds of work. */
@@ -254,6 +257,16 @@ function fittedSnapshot(image: Uint8Array, heapAt: number): Uint8Array {
   return fitted;
 }
 
+/** Call this after the snapshot is taken, so that the program has neither the code nor its garbage. */
+async function outlineOfModule(
+  { c, context, readText, property, call, run }: ScriptContext,
+  author: number,
+  orFail: (result: readonly [number, number]) => number,
+): Promise<string> {
+  const describe = property(orFail(run('outline.js', await outlineScript(), true)), 'describe');
+  return readText(c.QTS_GetString!(context, orFail(call(describe, author))));
+}
+
 /** @throws AuthoringError PROGRAM_BUILD_FAILED with the error that the author's code threw */
 export async function evaluate(
   engine: OpenedEngine,
@@ -273,9 +286,10 @@ export async function evaluate(
   };
   const fuelBefore = fuelLeft();
   let hidden = '';
+  let author = nothing;
   try {
     if (now !== null) {
-      const author = orFail(run(nowTitle, now.code, true));
+      author = orFail(run(nowTitle, now.code, true));
       hidden = textOf('hidden');
       orFail(call(property(kit, 'connect'), author));
     }
@@ -323,7 +337,7 @@ export async function evaluate(
     collectCycles(ready);
     dropSources(ready, isProvidedBy(now));
   }
-  const image = new Uint8Array(memory.buffer);
+  const image = new Uint8Array(memory.buffer).slice();
   // Clear the leftovers of earlier calls from the stack.
   image.fill(0, heapAt - stackBytes, heapAt);
   return {
@@ -332,5 +346,7 @@ export async function evaluate(
     missing,
     warnings,
     startFuel,
+    outline:
+      now !== null && isDefinition(now) ? await outlineOfModule(ready, author, orFail) : null,
   };
 }

@@ -3,6 +3,8 @@ import { isRowsForm } from '../../../protocol/input/form.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { transactionFuel } from '../../base/defaults.ts';
 import { dataPieces, link, pageBytes } from '../../program/linker/link.ts';
+import { outlineSection } from '../../program/outline-section.ts';
+import { withSection } from '../../program/output.ts';
 import { reusedPageCountMax } from '../../sandbox/executor/instance-reset.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
 import { type Bundle, packageOfFile, rebundle, valueBundle } from './bundle.ts';
@@ -51,17 +53,19 @@ export async function scriptModule(
   };
   if (bundled.exports.includes('encodeItem') !== bundled.exports.includes('decodeValue'))
     warn('items are not encoded: encoding requires both encodeItem and decodeValue');
-  const linked = ({ memory, addresses }: Evaluated): Uint8Array =>
-    link(engine.linkable, {
-      pages: memory.length / pageBytes,
-      own: glue(engine, addresses),
-      data: dataPieces(memory),
-    });
   const evaluated = (scripts: Scripts): Promise<Evaluated> => {
     signal?.throwIfAborted();
     return evaluate(engine, scripts, setting);
   };
   const whole = await evaluated({ now: bundled, later: null });
+  const linked = ({ memory, addresses }: Evaluated): Uint8Array => {
+    const module = link(engine.linkable, {
+      pages: memory.length / pageBytes,
+      own: glue(engine, addresses),
+      data: dataPieces(memory),
+    });
+    return whole.outline === null ? module : withSection(module, outlineSection, whole.outline);
+  };
   for (const line of [...nameWarnings(used, whole.missing), ...whole.warnings]) warn(line);
   const module = linked(whole);
   if (module.length <= moduleBytesMax) {

@@ -16,12 +16,14 @@ import { failureError } from '../../client/tables/write/result.ts';
 import { checkDeadline } from '../../client/tables/write/write-deadline.ts';
 import type { OpenedVersion, SentBatch, SentCall, TableAccess } from '../../client/typed/access.ts';
 import { beforeWrite } from '../../client/typed/calls.ts';
+import type { OutlinedSandbox } from '../../client/typed/outline.ts';
 import { readRows } from '../../client/typed/reads.ts';
 import { demand } from '../../definition/checks.ts';
 import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
-import { driveTable, TableBlobs, type TableSandbox } from '../../program/local-table.ts';
+import { driveTable, TableBlobs } from '../../program/local-table.ts';
 import { LocalTries } from '../../program/local-tries.ts';
+import { carriedOutline } from '../../program/outline-section.ts';
 import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { checkedLine } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -29,13 +31,14 @@ import { runLoneTransaction } from '../lone-transaction.ts';
 import { zeroAddress } from '../table-test-file.ts';
 
 /** The installed program, and its JavaScript runtime. */
-export type MemoryProgram = { readonly sandbox: TableSandbox; readonly runtime: number };
+export type MemoryProgram = { readonly sandbox: OutlinedSandbox; readonly runtime: number };
 
 export async function builtProgram(bytes: Uint8Array): Promise<MemoryProgram> {
   demand(isDefinitionProgram(bytes), 'the program was not built from a definition');
   const executor = threadExecutor();
   const { signal } = new AbortController();
-  const sandbox = { executor, programPath: await executor.files.write(bytes), signal };
+  const programPath = await executor.files.write(bytes);
+  const sandbox = { executor, programPath, signal, outline: carriedOutline(bytes) };
   return { sandbox, runtime: definitionRuntime(bytes) };
 }
 
@@ -101,6 +104,7 @@ function latestVersion(state: MemoryState): OpenedVersion {
     open: async () => view,
     proveRange: noProof,
     runtime: async () => program.runtime,
+    carriedOutline: async () => program.sandbox.outline ?? null,
     withProgram: (use) => use(program.sandbox),
     programId: program,
     isCurrent: true,

@@ -11,6 +11,7 @@ import { textOfBytes } from '../../../protocol/table/row.ts';
 import type { ImportReader } from '../../../protocol/table/transact/message.ts';
 import { runSequence, type SequenceCall } from '../../../protocol/table/transact/sequence.ts';
 import type { Executor, MessageNote } from '../../base/interfaces.ts';
+import { fullOutlineOf } from '../../definition/outline.ts';
 import {
   type PlainProgram,
   type ProvidedFunctions,
@@ -156,6 +157,7 @@ async function sourceExecutor(definition: TableDefinition): Promise<Executor> {
 
 export async function sourceProgram(definition: TableDefinition): Promise<MemoryProgram> {
   const { signal } = new AbortController();
-  const sandbox = { executor: await sourceExecutor(definition), programPath: '', signal };
+  const executor = await sourceExecutor(definition);
+  const sandbox = { executor, programPath: '', signal, outline: fullOutlineOf(definition) };
   return { sandbox, runtime: currentDefinitionRuntime };
 }

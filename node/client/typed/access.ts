@@ -1,6 +1,7 @@
 /** What a typed client needs from a table, whether that is on a network or in memory. */
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import type { WatchedSpan } from '../../api-schema/watched-spans.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { TableBatch, TableMessage } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
@@ -32,6 +33,8 @@ export type OpenedVersion = ReadPoint & {
   readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   /** The JavaScript runtime of the program that is installed at this version. */
   readonly runtime: () => Promise<number>;
+  /** The outline in that program's section, if it has one. Readers use `outline.ts`. */
+  readonly carriedOutline: () => Promise<DefinitionOutline | null>;
   /** Lends a sandbox with the program that is installed at this version. */
   readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
   /** The same for two versions that have the same program. */

@@ -21,7 +21,7 @@ import { parseRow } from '../../verifier/tables/batch.ts';
 import type { OpenedVersion, RecencyOptions, TableAccess } from './access.ts';
 import { takingAtMost } from './calls.ts';
 import { RefusalError } from './errors.ts';
-import { installedCollections } from './outline.ts';
+import { knownOutline } from './outline.ts';
 import { answerReads, openRecent, readRows } from './reads.ts';
 import { scanPages } from './scan.ts';
 
@@ -74,8 +74,8 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
   /** A deployment moves the rows out of a renamed collection, so their absence is true but misleading. */
   const checkDeclared = async (opened: OpenedVersion): Promise<void> => {
     const canMoveRows = (await opened.runtime()) > 2;
-    const installed = canMoveRows ? await installedCollections(opened, data) : null;
-    if (installed === null || [name, ...moves.sources].some((one) => installed.includes(one)))
+    const installed = canMoveRows ? await knownOutline(opened) : null;
+    if (installed === null || [name, ...moves.sources].some((one) => one in installed.indexes))
       return;
     refuse(
       'unknown-operation',

@@ -5,6 +5,7 @@ import type { WatchRequest } from '../../api-schema/watched-spans.ts';
 import { wait } from '../../base/async.ts';
 import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
+import { carriedOutline } from '../../program/outline-section.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { mismatch } from '../http/blob-transfer.ts';
 import { ApiError, isBehind } from '../http/error.ts';
@@ -115,6 +116,7 @@ async function openRows(
     open: remoteTrie(session.ask, table, head),
     proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
     runtime: async () => definitionRuntime((await installed()).bytes),
+    carriedOutline: async () => carriedOutline((await installed()).bytes),
     programId: program === null ? '' : hex(program),
     isCurrent: false,
     awaitChange: async (spans, signal) => {
@@ -130,9 +132,9 @@ async function openRows(
       if (!isDefinitionProgram(bytes)) throw noDefinition(name);
       const executor = await session.executor();
       const programPath = await executor.files.write(bytes);
-      return use({ executor, programPath, signal: session.signal }).finally(() =>
-        executor.files.remove(programPath),
-      );
+      const outline = carriedOutline(bytes);
+      const sandbox = { executor, programPath, signal: session.signal, outline };
+      return use(sandbox).finally(() => executor.files.remove(programPath));
     },
   };
   return { name, version };

@@ -1,6 +1,5 @@
-/** Asks a table's program what its definition declares. */
-import type { DefinitionOutline } from '../../definition/program.ts';
-import type { DataDeclaration } from '../../definition/types.ts';
+/** Finds out what a table's program declares. */
+import type { DefinitionOutline } from '../../definition/outline.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion } from './access.ts';
@@ -8,47 +7,45 @@ import { askWithRows } from './reads.ts';
 
 export const outlineKey = '$describe';
 
-export function outlineIn(
-  version: OpenedVersion,
-  sandbox: TableSandbox,
-): Promise<DefinitionOutline> {
-  return askWithRows(version, sandbox, { key: outlineKey, message: null }, new Map());
-}
+/** A program that is ready to run, with the outline that it carries. */
+export type OutlinedSandbox = TableSandbox & { readonly outline?: DefinitionOutline | null };
 
-/** Null if the program cannot say which collections it has. */
-type CollectionNames = readonly string[] | null;
+/**
+ * The outline of the installed program, or of the one in `sandbox`. A program of release 0.8 or earlier
+ * carries none, so it is run, and its outline has no `shapes`.
+ */
+export async function outlineIn(
+  version: OpenedVersion,
+  sandbox?: OutlinedSandbox,
+): Promise<DefinitionOutline> {
+  const describe = (running: TableSandbox): Promise<DefinitionOutline> =>
+    askWithRows(version, running, { key: outlineKey, message: null }, new Map());
+  if (sandbox !== undefined) return sandbox.outline ?? describe(sandbox);
+  return (await version.carriedOutline()) ?? version.withProgram(describe);
+}
 
 /** A page may be unable to run programs, and a very large outline exceeds the limit of a reply. */
 const unavailableCodes = ['TABLE_NOT_RUN', 'TABLE_CALL_FAILED'];
 
-async function askCollections(opened: OpenedVersion): Promise<CollectionNames> {
-  try {
-    const { indexes } = await opened.withProgram((sandbox) => outlineIn(opened, sandbox));
-    return Object.keys(indexes);
-  } catch (error) {
-    if (error instanceof TableError && unavailableCodes.includes(error.code)) return null;
-    throw error;
-  }
+function nullIfUnavailable(error: unknown): null {
+  if (error instanceof TableError && unavailableCodes.includes(error.code)) return null;
+  throw error;
 }
 
-const lastAsked = new WeakMap<
-  DataDeclaration,
-  { readonly programId: OpenedVersion['programId']; readonly names: Promise<CollectionNames> }
->();
+/** A process reads few programs, and an outline has a few kilobytes. */
+const keptCountMax = 32;
+const kept = new Map<OpenedVersion['programId'], Promise<DefinitionOutline | null>>();
 
-/** The collections of the installed program. All readers of one definition share the answer. */
-export async function installedCollections(
-  opened: OpenedVersion,
-  reader: DataDeclaration,
-): Promise<CollectionNames> {
+/** The outline of the installed program, for each read. Null if an old program cannot give it. */
+export async function knownOutline(opened: OpenedVersion): Promise<DefinitionOutline | null> {
   const { programId } = opened;
-  const last = lastAsked.get(reader);
-  if (last?.programId === programId) {
+  if (kept.has(programId)) {
     // The read that asked may have been aborted.
-    const [shared] = await Promise.allSettled([last.names]);
+    const [shared] = await Promise.allSettled([kept.get(programId)!]);
     if (shared.status === 'fulfilled') return shared.value;
   }
-  const names = askCollections(opened);
-  lastAsked.set(reader, { programId, names });
-  return names;
+  if (kept.size >= keptCountMax) kept.clear();
+  const outline = outlineIn(opened).catch(nullIfUnavailable);
+  kept.set(programId, outline);
+  return outline;
 }

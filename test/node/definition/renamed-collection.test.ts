@@ -57,7 +57,7 @@ test('a client that already has the renaming reads the table before the deployme
   expect(await customers.get('jonas')).toMatchObject({ value: null });
 });
 
-/** A client whose runs of the program are counted, and fail with the given errors first. */
+/** A client of a program that carries no outline. Its runs are counted, and fail with the given errors first. */
 async function watchedClient(errors: Error[]) {
   const { access } = await filled();
   const counts = { runs: 0 };
@@ -68,7 +68,7 @@ async function watchedClient(errors: Error[]) {
       if (errors.length > 0) throw errors.shift();
       return opened.withProgram(use);
     };
-    return { ...opened, withProgram };
+    return { ...opened, withProgram, carriedOutline: async () => null };
   };
   const table: Untyped = typedClient(before(), { ...access, latest });
   return { counts, get: table.$rows.accounts.get };

@@ -1,0 +1,126 @@
+/** Describes the values of a schema of Valibot or Zod as plain data, without its limits and refinements. */
+import { keepsType, partsOf, schemaCountMax } from './schema-types.ts';
+import { probe } from './schemas.ts';
+import type { StandardSchema } from './types.ts';
+
+/** Programs store shapes, so a reader treats a type that it does not know as `unknown`. */
+export type ValueShape = {
+  /** The value can be omitted. It then gets its `default`, if it has one. */
+  readonly optional?: true;
+  readonly default?: unknown;
+} & (
+  | { readonly type: 'unknown' | 'string' | 'number' | 'boolean' }
+  | { readonly type: 'enum'; readonly values: readonly unknown[] }
+  | { readonly type: 'array'; readonly item: ValueShape }
+  | { readonly type: 'tuple'; readonly items: readonly ValueShape[] }
+  | { readonly type: 'union'; readonly options: readonly ValueShape[] }
+  | ObjectShape
+);
+
+/** `rest` describes all other fields. Without it, the schema does not know any others. */
+export type ObjectShape = {
+  readonly type: 'object';
+  readonly fields: Readonly<Record<string, ValueShape>>;
+  readonly rest?: ValueShape;
+};
+
+/** What a schema accepts, or what it returns. */
+type SchemaSide = 'input' | 'output';
+
+const unknownShape: ValueShape = { type: 'unknown' };
+const nullShape: ValueShape = { type: 'enum', values: [null] };
+
+export function mapValues<From, To>(
+  record: Readonly<Record<string, From>>,
+  convert: (value: From) => To,
+): Record<string, To> {
+  return Object.fromEntries(Object.entries(record).map(([name, one]) => [name, convert(one)]));
+}
+
+function objectShape(
+  schema: StandardSchema,
+  inner: (one: StandardSchema) => ValueShape,
+): ObjectShape {
+  const { type, entries, shape, rest, catchall, value, valueType } = partsOf(schema);
+  const others = rest ?? catchall ?? value ?? valueType;
+  const isOpen = others === undefined ? type === 'loose_object' : partsOf(others).type !== 'never';
+  return {
+    type: 'object',
+    fields: mapValues(entries ?? shape ?? {}, inner),
+    ...(isOpen && { rest: others === undefined ? unknownShape : inner(others) }),
+  };
+}
+
+function requiredShape(
+  schema: StandardSchema,
+  side: SchemaSide,
+  inner: (one: StandardSchema) => ValueShape,
+): ValueShape {
+  const parts = partsOf(schema);
+  const { type } = parts;
+  if (side === 'output' && !keepsType(parts)) return unknownShape;
+  const wrapped = parts.wrapped ?? parts.innerType;
+  switch (type) {
+    case 'string':
+    case 'number':
+    case 'boolean':
+      return { type };
+    case 'null':
+      return nullShape;
+    case 'literal':
+    case 'picklist':
+    case 'enum': {
+      const values = [...(Object(schema)._zod?.values ?? parts.options ?? [parts.literal])];
+      return { type: 'enum', values };
+    }
+    case 'nullable':
+    case 'nullish':
+      return { type: 'union', options: [inner(wrapped!), nullShape] };
+    case 'array':
+      return { type, item: inner((parts.item ?? parts.element)!) };
+    case 'tuple':
+    case 'strict_tuple':
+      return parts.rest ? unknownShape : { type: 'tuple', items: parts.items!.map(inner) };
+    case 'object':
+    case 'strict_object':
+    case 'loose_object':
+    case 'object_with_rest':
+    case 'record':
+      return objectShape(schema, inner);
+    case 'union':
+    case 'variant':
+      return { type: 'union', options: (parts.options as StandardSchema[]).map(inner) };
+    case 'pipe':
+      return inner((side === 'input' ? parts.in : parts.out)!);
+    case 'lazy':
+      // A getter of Valibot can depend on the value.
+      return parts.getter!.length > 0 ? unknownShape : inner(parts.getter!());
+    default:
+      return wrapped === undefined || type === 'success' ? unknownShape : inner(wrapped);
+  }
+}
+
+/** Empty if the schema needs a value. */
+function omissionOf(schema: StandardSchema): Pick<ValueShape, 'optional' | 'default'> {
+  const { type, default: given } = partsOf(schema);
+  const result = type === 'exact_optional' ? { value: given } : probe(schema, undefined);
+  if (result === null || result.issues !== undefined) return {};
+  const isJson = !['undefined', 'function', 'bigint'].includes(typeof result.value);
+  return { optional: true, ...(isJson && { default: result.value }) };
+}
+
+/** Where a schema contains itself, and beyond `schemaCountMax` schemas, the shape is `unknown`. */
+export function shapeOf(outermost: StandardSchema, side: SchemaSide = 'output'): ValueShape {
+  const enclosing = new Set<unknown>();
+  let count = 0;
+  const inner = (schema: StandardSchema): ValueShape => {
+    const identity = partsOf(schema).getter ?? schema;
+    if (enclosing.has(identity) || ++count > schemaCountMax)
+      return { ...unknownShape, ...omissionOf(schema) };
+    enclosing.add(identity);
+    const { optional: _, default: __, ...shape } = requiredShape(schema, side, inner);
+    enclosing.delete(identity);
+    return { ...shape, ...omissionOf(schema) };
+  };
+  return inner(outermost);
+}
