@@ -1,4 +1,5 @@
 /** Describes the values of a schema of Valibot or Zod as plain data, without its limits and refinements. */
+import { isRecord } from './checks.ts';
 import { keepsType, partsOf, schemaCountMax } from './schema-types.ts';
 import { probe } from './schemas.ts';
 import type { StandardSchema } from './types.ts';
@@ -123,4 +124,33 @@ export function shapeOf(outermost: StandardSchema, side: SchemaSide = 'output'):
     return { ...shape, ...omissionOf(schema) };
   };
   return inner(outermost);
+}
+
+/** Whether a stored value could be the output of a schema, which has all defaults and no unknown field. */
+export function hasShape(value: unknown, shape: ValueShape): boolean {
+  if (value === undefined) return shape.optional === true && shape.default === undefined;
+  switch (shape.type) {
+    case 'string':
+    case 'number':
+    case 'boolean':
+      return typeof value === shape.type;
+    case 'enum':
+      return shape.values.includes(value);
+    case 'array':
+      return Array.isArray(value) && value.every((item) => hasShape(item, shape.item));
+    case 'tuple':
+      return Array.isArray(value) && shape.items.every((item, at) => hasShape(value[at], item));
+    case 'union':
+      return shape.options.some((option) => hasShape(value, option));
+    case 'object': {
+      const { fields, rest } = shape;
+      const isRight = (name: string): boolean => {
+        const own = Object.hasOwn(fields, name) ? fields[name] : rest;
+        return own !== undefined && hasShape(Object(value)[name], own);
+      };
+      return isRecord(value) && Object.keys({ ...fields, ...value }).every(isRight);
+    }
+    default:
+      return true;
+  }
 }
