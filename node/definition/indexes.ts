@@ -105,6 +105,8 @@ export function collectionRules(
   const migrated = withMigrations(plain, data, name, idAt);
   const { patterns, read, write, upgrade, upgradeOrKeep, unknownField } = migrated;
   const isMigrated = read !== plain.read;
+  const mayBeOld = (stored: unknown): boolean =>
+    stored !== null && !values.matches(stored, patterns.typed);
   const invalid = (text: string): never => refuse('invalid-row', text);
   const makers = names.map((index) =>
     entryMaker(
@@ -128,7 +130,7 @@ export function collectionRules(
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
     entriesFor: (id, stored) => {
-      const row = isMigrated ? upgrade(stored, ids.keyOf(id), invalid) : stored;
+      const row = isMigrated && mayBeOld(stored) ? upgrade(stored, ids.keyOf(id), invalid) : stored;
       const keys = [];
       try {
         for (let at = 0; at < makers.length; at++) keys[at] = makers[at]!(id, row);
@@ -138,7 +140,7 @@ export function collectionRules(
       return keys;
     },
     storedEntries: (id, stored) => {
-      const row = isMigrated ? upgradeOrKeep(stored, ids.keyOf(id)) : stored;
+      const row = isMigrated && mayBeOld(stored) ? upgradeOrKeep(stored, ids.keyOf(id)) : stored;
       const keys = [];
       for (let at = 0; at < makers.length; at++)
         try {

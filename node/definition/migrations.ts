@@ -6,6 +6,8 @@
  * `repair.ts` stores what reads already show.
  */
 import { checkFields, demand, isRecord } from './checks.ts';
+import { patternKinds, type SchemaPatterns, type ValuePattern } from './patterns.ts';
+import { partsOf } from './schema-types.ts';
 import { type StoredValues, sorted } from './stored.ts';
 import type { CollectionMove, DataDeclaration, Migration, OldRow, RowMigration } from './types.ts';
 
@@ -70,6 +72,39 @@ function checkChange({ rows, settings }: DataDeclaration, change: RowMigration):
   );
 }
 
+/** The fields whose presence makes a row old. */
+function formerFields(change: RowMigration): readonly string[] {
+  if ('rename' in change) return Object.keys(change.rename);
+  return 'remove' in change ? change.remove : [];
+}
+
+/** The fields whose absence makes a row old. */
+const filledFields = (change: RowMigration): readonly string[] =>
+  'fill' in change ? Object.keys(change.fill) : [];
+
+const changesOver = (migrations: readonly Migration[], over: string): readonly RowMigration[] =>
+  migrations.filter((one): one is RowMigration => !isMove(one) && one.over === over);
+
+/** No operation can write a row that a migration takes for old, so the schema must describe other rows. */
+function checkWritable(data: DataDeclaration, change: RowMigration): void {
+  const { over } = change;
+  const schema = over === 'settings' ? data.settings! : data.rows[over]!.schema;
+  const { type, entries, shape, catchall } = partsOf(schema);
+  const fields = entries ?? shape;
+  const isDeclared = (name: string): boolean => Object.hasOwn(fields ?? {}, name);
+  const isClosed = /^(strict_)?object$/.test(type!) && catchall === undefined;
+  const former = changesOver(data.migrations!, over).flatMap(formerFields);
+  const start = `the migration "${migrationText(change)}" would refuse every write`;
+  const end = 'delete the migration if it has finished, or correct the name';
+  for (const name of formerFields(change))
+    demand(!isDeclared(name), `${start} of ${name}, which is still in the schema; ${end}`);
+  for (const name of filledFields(change))
+    demand(
+      !former.includes(name) && (isDeclared(name) || !isClosed),
+      `${start}, because a new row cannot have ${name}; ${end}`,
+    );
+}
+
 export function checkMigrations(data: DataDeclaration): void {
   const { migrations = [] } = data;
   demand(
@@ -79,6 +114,8 @@ export function checkMigrations(data: DataDeclaration): void {
   for (const migration of data.migrations ?? [])
     if (isMove(migration)) checkMove(data, migration);
     else checkChange(data, migration);
+  for (const migration of data.migrations ?? [])
+    if (!isMove(migration)) checkWritable(data, migration);
 }
 
 /** What a migration does, for plans and messages. */
@@ -133,6 +170,25 @@ function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
       ...Object.fromEntries(missing(row).map((name) => [name, change.fill[name]!(row, id)])),
     }),
   };
+}
+
+/** A row that matches these needs no migration, so it takes the runtime's shortcuts as if none were declared. */
+function currentPatterns(
+  { typed, exact }: SchemaPatterns,
+  changes: readonly RowMigration[],
+): SchemaPatterns {
+  // Only `when` itself can tell whether it takes a row for old.
+  if (typed?.[0] !== patternKinds.object || changes.some((change) => 'run' in change))
+    return { typed: null, exact: null };
+  // A pattern rejects the former fields already, because the schema lacks them.
+  const fields = { ...(typed[4] as Record<string, ValuePattern>) };
+  for (const name of changes.flatMap(filledFields)) {
+    if (!Object.hasOwn(fields, name)) return { typed: null, exact: null };
+    const [kind, , ...rest] = fields[name]!;
+    fields[name] = [kind, false, ...rest];
+  }
+  const current: ValuePattern = [patternKinds.object, false, 0, 0, fields];
+  return { typed: current, exact: exact && current };
 }
 
 const unchanged = (stored: unknown): unknown => stored;
@@ -198,8 +254,7 @@ export function withMigrations(
   };
   return {
     ...values,
-    // The runtime's shortcuts would pass over the migrations.
-    patterns: { typed: null, exact: null },
+    patterns: currentPatterns(values.patterns, changesOver(migrations, over)),
     upgrade,
     upgradeOrKeep,
     read: (stored, key, refuse) => values.read(upgrade(stored, key, refuse), key, refuse),

@@ -2,6 +2,7 @@
  * Finds the rows that a migration moves into a collection, while they are still under their former keys.
  *
  * A move is *pending* while the former collection has an index state. A list could then miss rows, so it is refused.
+ * Operations look at the former keys only during that time.
  */
 
 import { isStorable } from './keys.ts';

@@ -15,7 +15,7 @@ import type {
   CollectionDeclaration,
   DataDeclaration,
 } from './types.ts';
-import { storedRow, upkeepOf } from './upkeep.ts';
+import { pendingMoveCheck, upkeepOf } from './upkeep.ts';
 
 /** The message of a bulk operation has 4 KiB, for a copy of the settings and for its input. */
 const settingsBytesMax = 2_048;
@@ -23,6 +23,8 @@ const settingsBytesMax = 2_048;
 type OpenedCollection = CollectionDeclaration & {
   readonly name: string;
   readonly rules: CollectionRules;
+  /** Whether rows can still be under their former keys. Null if no move is declared. */
+  readonly isMoving: (() => boolean) | null;
 };
 
 /** The functions here take the text of an id. For ids with parts, this converts their first argument. */
@@ -33,23 +35,29 @@ function takingIds<Rest, Result>(
   return idParts === undefined ? use : (id, rest) => use(rules.ids.textOf(id), rest);
 }
 
-/** The runtime's shortcuts know neither moves nor ids with parts. */
+/** The runtime's shortcuts do not know ids with parts. */
 function shortcutsOf({ idParts, rules }: OpenedCollection): SchemaPatterns {
-  const isPlain = idParts === undefined && rules.moves.sources.length === 0;
-  return isPlain ? rules.patterns : { typed: null, exact: null };
+  return idParts === undefined ? rules.patterns : { typed: null, exact: null };
+}
+
+/** The row with a key, even if it has yet to move there. */
+function storedRow({ rows }: RunningCall, opened: OpenedCollection, key: string): unknown {
+  if (opened.isMoving?.()) return opened.rules.moves.find(key, rows.get)?.stored ?? null;
+  return isStorable(key) ? rows.get(key) : null;
 }
 
 /** Returns the function that reads a row. It tries the runtime's shortcut, which needs no other check. */
 function rowReader(call: RunningCall, opened: OpenedCollection): (id: string) => unknown {
-  const { name, rules } = opened;
+  const { name, rules, isMoving } = opened;
   const { readRow } = call.runtime;
   const { typed } = shortcutsOf(opened);
   const prefix = rowKey(name, '');
   return (id) => {
-    const row = typed !== null && typeof id === 'string' ? readRow(prefix + id, typed) : undefined;
+    const isPlain = typed !== null && typeof id === 'string' && !isMoving?.();
+    const row = isPlain ? readRow(prefix + id, typed) : undefined;
     if (row !== undefined) return row;
     const key = rules.ids.keyOf(id);
-    return rules.read(key, storedRow(call, rules, key));
+    return rules.read(key, storedRow(call, opened, key));
   };
 }
 
@@ -93,13 +101,12 @@ function collectionReader(call: RunningCall, opened: OpenedCollection) {
 }
 
 function collectionWriter(call: RunningCall, opened: OpenedCollection) {
-  const { name, rules } = opened;
+  const { name, rules, isMoving } = opened;
   const { refuse } = call;
   const { readRow, lineOf, setLine, copy } = call.runtime;
   const { hasIndexes } = rules;
   const { keyOf } = rules.ids;
   const { exact } = shortcutsOf(opened);
-  const hasMoves = rules.moves.sources.length > 0;
   const get = rowReader(call, opened);
   const prefix = rowKey(name, '');
   const { updateState, moveIn, writeEntries } = upkeepOf(call, name, rules);
@@ -113,7 +120,7 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
       refuse('invalid-row', `the id of a row of ${name} is empty or too long`);
     if (updatedInCall !== call.number) updateState();
     updatedInCall = call.number;
-    if (hasMoves) moveIn(id);
+    if (isMoving?.()) moveIn(id);
     const before = hasIndexes ? rules.storedEntries(id, call.rows.get(key)) : null;
     if (line === undefined) call.rows.set(key, row);
     else setLine(key, line);
@@ -127,7 +134,7 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
     return parseAndStore(id, keyOf(id), given);
   };
   const parseAndStore = (id: string, key: string, given: unknown): unknown => {
-    const row = rules.parse(key, given, () => storedRow(call, rules, key));
+    const row = rules.parse(key, given, () => storedRow(call, opened, key));
     store(id, key, row);
     return row;
   };
@@ -138,9 +145,9 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
       write(id, row);
     }),
     insert: method(2, 'insert', (id, row: unknown) => {
-      const isFree =
-        exact !== null && typeof id === 'string' && readRow(prefix + id, exact) === null;
-      if (!isFree && storedRow(call, rules, keyOf(id)) !== null) refuse('row-exists', keyOf(id));
+      const isPlain = exact !== null && typeof id === 'string' && !isMoving?.();
+      const isFree = isPlain && readRow(prefix + id, exact) === null;
+      if (!isFree && storedRow(call, opened, keyOf(id)) !== null) refuse('row-exists', keyOf(id));
       write(id, row);
     }),
     update: method(2, 'update', (id, change: (row: unknown) => unknown) => {
@@ -194,7 +201,8 @@ export function databasesOf(call: RunningCall, data: DataDeclaration) {
   const writing: Record<string, object> = {};
   for (const [name, declared] of Object.entries(data.rows)) {
     const rules = collectionRules(data, name, call.refuse, call.runtime);
-    const opened = { ...declared, name, rules };
+    const isMoving = rules.moves.sources.length > 0 ? pendingMoveCheck(call, rules) : null;
+    const opened = { ...declared, name, rules, isMoving };
     reading[name] = collectionReader(call, opened);
     writing[name] = { ...reading[name], ...collectionWriter(call, opened) };
   }

@@ -1,6 +1,6 @@
 /** What a transaction does for a collection besides writing a row: it keeps the indexes, and moves old rows in. */
 import { type CollectionRules, type EntryKeys, type IndexState, moveEntries } from './indexes.ts';
-import { indexStatePrefix, isStorable, sliceCount } from './keys.ts';
+import { indexStatePrefix, sliceCount } from './keys.ts';
 import { pendingMoveText } from './list.ts';
 import { collectionOfKey } from './moves.ts';
 import type { RunningCall } from './runtime.ts';
@@ -20,10 +20,17 @@ export const takenText = (entry: string, id: string, holder: unknown): string =>
 export const unbuiltText = (collection: string, index: string): string =>
   `the unique index ${collection}.${index} cannot take new values until it is built`;
 
-/** The row with a key, even if it has yet to move there. */
-export function storedRow({ rows }: RunningCall, { moves }: CollectionRules, key: string): unknown {
-  if (moves.sources.length > 0) return moves.find(key, rows.get)?.stored ?? null;
-  return isStorable(key) ? rows.get(key) : null;
+/** Returns the function that says whether a move into a collection is pending. It reads once in each call. */
+export function pendingMoveCheck(call: RunningCall, { moves }: CollectionRules): () => boolean {
+  const stateKeys = moves.sources.map((from) => indexStatePrefix + from);
+  const hasState = (key: string): boolean => call.runtime.rowText(key) !== 'null';
+  let checkedInCall = 0;
+  let isPending = false;
+  return () => {
+    if (checkedInCall !== call.number) isPending = stateKeys.some(hasState);
+    checkedInCall = call.number;
+    return isPending;
+  };
 }
 
 /** Deletes a row or an entry of a former collection, whose indexes no program can then take for complete. */

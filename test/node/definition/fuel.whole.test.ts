@@ -194,3 +194,26 @@ test.each([
     expect(shareOf(listed!)).toBeLessThan(0.7);
   }
 });
+
+test('finished migrations add almost no fuel, and old rows are still migrated', async () => {
+  const ids = Array.from({ length: 100 }, (_, at) => `${at}`);
+  const row = { city: 'x', cents: 0, level: 1 };
+  const rows = new Map<string, unknown>([
+    ...['plain', 'moved', 'shaped', 'tested'].flatMap((name) =>
+      ids.map((id) => [`${name}:${id}`, row] as const),
+    ),
+    ['shaped:old', { town: 'y', cents: 0 }],
+    ['shaped:unfilled', { city: 'y', cents: 0 }],
+  ]);
+  const table = await memoryTable(await buildDefinition('migrated.ts'), rows);
+  const raise = async (name: string, own = ids) =>
+    (await table.run([{ key: 'raise', message: { input: { name, ids: own } } }]))[0]!;
+  const plain = shareOf(await raise('plain'));
+  for (const name of ['moved', 'shaped'])
+    expect(shareOf(await raise(name)) / plain, name).toBeLessThan(1.1);
+  for (const id of ['old', 'unfilled'])
+    expect((await raise('shaped', [id])).outcome).toEqual([
+      'done',
+      { reply: { city: 'y', cents: 1, level: 7 } },
+    ]);
+});
