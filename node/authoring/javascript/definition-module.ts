@@ -12,6 +12,9 @@ export const definitionModules: Readonly<Record<string, string>> = {
   'anwansi:definition': 'table/host',
 };
 
+export const definitionSizeAdvice =
+  'a program has room for about 80 collections and 320 operations, so divide a larger definition among several tables';
+
 const generated: Readonly<Record<string, string>> = {
   'table/index': `export { collection, defineData, defineTable } from './define.ts';
     export { checkOpening } from 'anwansi:private';`,

@@ -10,7 +10,7 @@ import { type Global, engine as host, type Memory } from '../../sandbox/executor
 import { programImports } from '../../sandbox/executor/read-import.ts';
 import { buildFailed } from '../languages/compiler.ts';
 import { type Bundle, isDefinition } from './bundle.ts';
-import { outlineScript } from './definition-module.ts';
+import { definitionSizeAdvice, outlineScript } from './definition-module.ts';
 import type { OpenedEngine } from './engine.ts';
 import { clearFreeMemory } from './free-memory.ts';
 import { type GlueAddresses, stackReserveBytes } from './glue.ts';
@@ -298,9 +298,10 @@ export async function evaluate(
     const isEndless = fuelLeft() < 0n;
     refuel();
     const where = textOf('where');
+    const advice = isDefinition(now!) ? `; ${definitionSizeAdvice}` : '';
     throw failed(
       isEndless
-        ? `a top-level statement did not end within ${evaluationFuel} units of fuel, ${where} or below`
+        ? `a top-level statement did not end within ${evaluationFuel} units of fuel, ${where} or below${advice}`
         : `${error.message} ${where}`,
     );
   }

@@ -2,12 +2,15 @@
 import { isRowsForm } from '../../../protocol/input/form.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { transactionFuel } from '../../base/defaults.ts';
+import { counted } from '../../base/text.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
 import { dataPieces, link, pageBytes } from '../../program/linker/link.ts';
 import { outlineSection } from '../../program/outline-section.ts';
 import { withSection } from '../../program/output.ts';
 import { reusedPageCountMax } from '../../sandbox/executor/instance-reset.ts';
 import { type BuildOptions, buildFailed, type ProgramSources } from '../languages/compiler.ts';
 import { type Bundle, packageOfFile, rebundle, valueBundle } from './bundle.ts';
+import { definitionSizeAdvice } from './definition-module.ts';
 import { openEngine } from './engine.ts';
 import { type Evaluated, evaluate, placeAfter, type Scripts } from './evaluate.ts';
 import { glue } from './glue.ts';
@@ -19,6 +22,10 @@ import { compiledCryptoFile } from './provided-modules.ts';
 /** A bundle has Zod's translations only if it has all of Zod. */
 const wholeZod = /\/zod\/.*\/locales\/de\./;
 const zodAdvice = "write `import * as z from 'zod'`, which leaves out its unused parts";
+
+/** What a collection with one index, and an operation, add to a program. */
+const collectionBytes = 19_000;
+const operationBytes = 5_000;
 
 /** Leaves room for the manifest and the form of the input. */
 const moduleBytesMax = programBytesMax - 1_024;
@@ -87,28 +94,45 @@ export async function scriptModule(
   const isMixed = mixed !== null && mixed.length <= moduleBytesMax;
   const deferred = isMixed ? mixed : linked(await evaluated({ now: null, later }));
   const repeated = transacts ? 'each message' : isMixed ? 'each item' : 'every call';
+  if (transacts && whole.startFuel >= transactionFuel) {
+    // Whatever takes most of the fuel is running when half of it is used.
+    const halfway = () => placeAfter(whole.startFuel / 2n, engine, bundled, setting);
+    const cause = largeDefinitionCause(whole.outline) ?? slowStartCause(bundled, await halfway());
+    throw buildFailed(`the build of ${entry}`, slowStartText(whole.startFuel, cause));
+  }
   if (deferred.length > moduleBytesMax) return deferred;
   warn(
     'the program is too large to be stored ready to run, so its top-level statements run ' +
       `again for ${repeated}; \`program ${isTable ? 'check' : 'bench'}\` shows the fuel`,
   );
-  if (transacts && whole.startFuel >= transactionFuel) {
-    // Whatever takes most of the fuel is running when half of it is used.
-    const halfway = await placeAfter(whole.startFuel / 2n, engine, bundled, setting);
-    warn(slowStartWarning(bundled, whole.startFuel, halfway));
-  }
   return deferred;
 }
 
+/** Null unless the declarations of a definition fill more than half of a program. */
+function largeDefinitionCause(outline: string | null): string | null {
+  if (outline === null) return null;
+  const { indexes, operations }: DefinitionOutline = JSON.parse(outline);
+  const collectionCount = Object.keys(indexes).length;
+  const operationCount = Object.keys(operations).length;
+  if (collectionCount * collectionBytes + operationCount * operationBytes < moduleBytesMax / 2)
+    return null;
+  return `the size of the definition, with ${counted(collectionCount, 'collection')} and ${counted(operationCount, 'operation')}: ${definitionSizeAdvice}`;
+}
+
 /** @param halfway - A place in the script, or the empty string if parsing takes most of the fuel. */
-function slowStartWarning(bundled: Bundle, fuel: bigint, halfway: string): string {
+function slowStartCause(bundled: Bundle, halfway: string): string {
   const owner = halfway === '' ? largestPackage(bundled) : packageOfFile(halfway);
   const cause = owner === undefined ? `your own code ${halfway}`.trim() : `the package ${owner}`;
   const advice = owner === 'zod' ? zodAdvice : 'import less, or keep large data in rows';
+  return `${cause}: ${advice}`;
+}
+
+function slowStartText(fuel: bigint, cause: string): string {
   const millions = (units: bigint): string => `${units / 1_000_000n} million`;
   return (
-    `every message will run out of fuel: starting the program takes about ${millions(fuel)}, and the ` +
-    `default limit is ${millions(transactionFuel)}. The main cause is ${cause}: ${advice}`
+    'every message would run out of fuel, because the program is too large to be stored ready to run. ' +
+    `Starting it takes about ${millions(fuel)}, and the default limit is ${millions(transactionFuel)}. ` +
+    `The main cause is ${cause}`
   );
 }
 

@@ -178,31 +178,29 @@ describe('a build', () => {
   });
 });
 
-test('a build names the package that exhausts the fuel, by its size or by its work', async () => {
+test('a build fails, and names the package that exhausts the fuel, by its size or by its work', async () => {
   const table = {
     'index.js':
       'export const data = new Uint8Array(5e6).fill(1); for (let at = 0; at < 2e6; at++);',
   };
   write('slow', { 'node_modules/table': table });
   symlinkSync(join(packageRoot, 'node_modules/zod'), at('slow/node_modules/zod'));
-  const warningsOf = async (imports: string) => {
+  const outputOf = async (imports: string, isBuilt = false) => {
     write('slow', {
       shop: projectOf(
         `${imports}; const Name = z.string(); export const transact = (text) => Name.parse(text);`,
       ),
     });
     const { err, exitCode } = await program('build slow/shop');
-    expect(exitCode, err).toBe(0);
+    expect(exitCode === 0, err).toBe(isBuilt);
     return err;
   };
   const large = 'export const data = new Uint8Array(1e6).fill(1)';
-  expect(await warningsOf(`import { z } from 'zod'; ${large}`)).toMatch(
+  expect(await outputOf(`import { z } from 'zod'; ${large}`)).toMatch(
     /run out of fuel.*the package zod: write/,
   );
-  expect(await warningsOf("import * as z from 'zod'; import 'table'")).toContain(
-    'the package table',
-  );
-  expect(await warningsOf("import * as z from 'zod'")).not.toContain('fuel');
+  expect(await outputOf("import * as z from 'zod'; import 'table'")).toContain('the package table');
+  expect(await outputOf("import * as z from 'zod'", true)).not.toContain('fuel');
 });
 
 test.each([
