@@ -2,7 +2,7 @@
 import { hasOnly, isRecord } from './checks.ts';
 import { checkedCount } from './counters.ts';
 import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
-import { fitsBytes, indexStatePrefix, settingsKey, sliceCount } from './keys.ts';
+import { fitsBytes, idOfKey, indexStatePrefix, settingsKey, sliceCount } from './keys.ts';
 import { throwing } from './migrations.ts';
 import { collectionOfKey, keyIn, moveAt } from './moves.ts';
 import type { Refuser } from './refusals.ts';
@@ -34,8 +34,6 @@ export type RowFindings = {
   displacedField?: string;
   /** For the index state of a collection, the indexes that are not complete. */
   incomplete?: string[];
-  /** For an index state, the unique indexes that are complete. */
-  enforced?: string[];
 };
 
 /** A reply has up to 16 KiB, and a character up to three bytes. */
@@ -137,13 +135,12 @@ export function inspectRows(
       inspectRow(call, rulesOf(name), { key, stored }, found);
     else if (Object.hasOwn(data.counters ?? {}, name)) {
       found.failedAt = 'counter';
+      if (idOfKey(name, key) === null) throwing(`${key} is not the key of a counter`);
       checkedCount(key, stored, refuse);
     } else if (key.startsWith(indexStatePrefix)) {
-      const { nextState, indexNames, isUnique } = rulesOf(key.slice(indexStatePrefix.length));
+      const { nextState, indexNames } = rulesOf(key.slice(indexStatePrefix.length));
       const state = nextState(stored as IndexState);
-      const isBuilt = (index: string): boolean => state[index]!.built === sliceCount;
-      found.incomplete = indexNames.filter((index) => !isBuilt(index));
-      found.enforced = indexNames.filter((index, at) => isUnique[at] && isBuilt(index));
+      found.incomplete = indexNames.filter((index) => state[index]!.built !== sliceCount);
     } else {
       const move = moveAt(data, key, stored);
       if (move === undefined) found.isStranded = true;

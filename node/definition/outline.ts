@@ -2,6 +2,8 @@
  * The *outline* says what a definition declares, for callers that do not have the definition. A build puts it
  * into a section of the program. Installed programs keep theirs, so add fields, but never change one.
  */
+import { idLifetimeMsDefault } from './ids.ts';
+import { type IndexKind, indexKindOf } from './indexes.ts';
 import { textHash } from './keys.ts';
 import { migrationText } from './migrations.ts';
 import { mapValues, shapeOf, type ValueShape } from './shapes.ts';
@@ -16,6 +18,18 @@ export type DefinitionShapes = {
   readonly inputs: Readonly<Record<string, ValueShape>>;
 };
 
+/** What a deployment compares besides names and shapes. A *code* is a hash of the text of functions. */
+export type DefinitionRules = {
+  /** By COLLECTION.INDEX. */
+  readonly indexes: Readonly<Record<string, { readonly kind: IndexKind; readonly code: number }>>;
+  /** The lifetime of each stream, in milliseconds. */
+  readonly streams: Readonly<Record<string, number>>;
+  readonly idLifetimeMs: number;
+  /** Missing if ids belong to their writers. */
+  readonly callerCode?: number;
+  readonly passkeys?: TableDefinition['options']['passkeys'];
+};
+
 export type DefinitionOutline = {
   readonly operations: Readonly<Record<string, OperationKind>>;
   readonly indexes: Readonly<Record<string, readonly string[]>>;
@@ -28,6 +42,7 @@ export type DefinitionOutline = {
   readonly migrations?: readonly { readonly text: string; readonly from?: string }[];
   /** Missing in the reply to `$describe`, so a program of release 0.8 or earlier has none. */
   readonly shapes?: DefinitionShapes;
+  readonly rules?: DefinitionRules;
 };
 
 /** The bundler appends a number to a variable whose name is also in use elsewhere. */
@@ -61,6 +76,30 @@ export function outlineOf({ data, operations }: TableDefinition): DefinitionOutl
   };
 }
 
+/** The bundler may append a number to any variable, for which it turns `{ email }` into `{ email: email2 }`. */
+function codeOf(text: string): number {
+  const unnumbered = text.replace(/(?<![\w$'"`])(?<![^.]\.)([A-Za-z_$][\w$]*?)\d+\b/g, '$1');
+  return textHash(unnumbered.replace(/([{,]\s*)([\w$]+):\s*\2(?=\s*[,}=])/g, '$1$2'));
+}
+
+function rulesOf({ data, options: { ids = {}, passkeys } }: TableDefinition): DefinitionRules {
+  const indexes = Object.entries(data.rows).flatMap(([name, one]) =>
+    Object.entries(one.indexes).map(([index, functions]) => [
+      `${name}.${index}`,
+      { kind: indexKindOf(functions), code: codeOf(`${functions.group} ${functions.sort}`) },
+    ]),
+  );
+  // JSON has no Infinity.
+  const finite = (ms: number): number => Math.min(ms, Number.MAX_SAFE_INTEGER);
+  return {
+    indexes: Object.fromEntries(indexes),
+    streams: mapValues(data.events ?? {}, ({ lifetimeMs }) => finite(lifetimeMs)),
+    idLifetimeMs: finite(ids.lifetimeMs ?? idLifetimeMsDefault),
+    ...(ids.caller && { callerCode: codeOf(`${ids.caller}`) }),
+    ...(passkeys && { passkeys }),
+  };
+}
+
 /** The outline in a program's section. This code runs in the build, and is not a part of the program. */
 export function fullOutlineOf(definition: TableDefinition): DefinitionOutline {
   const { rows, events = {}, counters = {}, settings } = definition.data;
@@ -74,5 +113,5 @@ export function fullOutlineOf(definition: TableDefinition): DefinitionOutline {
     ...(settings && { settings: shapeOf(settings) }),
     inputs: Object.fromEntries(inputs),
   };
-  return { ...outlineOf(definition), shapes };
+  return { ...outlineOf(definition), shapes, rules: rulesOf(definition) };
 }

@@ -2,6 +2,7 @@
  * Deploys a definition to a table that has rows and other writers.
  *
  * 1. `survey.ts` runs the new program over the verified rows, and `plan.ts` turns what it finds into a plan.
+ *    `compare.ts` adds what the installed and the new program would do differently.
  * 2. The program is installed, but only over the program that the plan has seen. From then on, its reads migrate
  *    old rows (`node/definition/migrations.ts`).
  * 3. A second survey finds what is still to do, including what writers have stored since the first. `pieces.ts`
@@ -13,24 +14,18 @@
  * `edit.ts` gives an owner's edit the same checks and repairs. `install.ts` runs both on a network.
  */
 import { withoutControls } from '../../base/text.ts';
-import type { DefinitionOutline } from '../../definition/program.ts';
-import type { TableSandbox } from '../../program/local-table.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
-import { outlineIn } from '../typed/outline.ts';
+import { type OutlinedSandbox, outlineIn } from '../typed/outline.ts';
+import { comparePrograms } from './compare.ts';
 import { finishDeployment } from './finish.ts';
 import { markPlainRows } from './marks.ts';
 import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
-import {
-  changedIndexes,
-  type DeploymentPlan,
-  droppedMigrations,
-  planOf,
-  unfinishedText,
-} from './plan.ts';
+import { type DeploymentPlan, planOf } from './plan.ts';
 import { type RowSurvey, type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
 
-export type NewProgram = Pick<OpenedVersion, 'programId'> & { readonly sandbox: TableSandbox };
+export type NewProgram = Pick<OpenedVersion, 'programId'> & { readonly sandbox: OutlinedSandbox };
 
 export type DeploymentTarget = {
   readonly access: TableAccess;
@@ -94,22 +89,6 @@ export async function migrate(
   return survey;
 }
 
-/** Operations have seen rows in their migrated form, so a definition without the migration would change them back. */
-async function unfinishedDangers(
-  version: OpenedVersion,
-  before: DefinitionOutline,
-  after: DefinitionOutline,
-): Promise<string[]> {
-  const dropped = droppedMigrations(before, after);
-  if (dropped.length === 0) return [];
-  const { migrated } = await version.withProgram((sandbox) =>
-    surveyRows(version, { sandbox, outline: before }),
-  );
-  return dropped
-    .filter((number) => migrated[number] !== undefined)
-    .map((number) => unfinishedText(before.migrations![number]!.text, migrated[number]!));
-}
-
 /**
  * One key for each wrong index and each move. The program may take those for complete until a repair shows it
  * otherwise, so these keys are sent before the second survey.
@@ -124,7 +103,7 @@ const noOutline: DefinitionOutline = { operations: {}, indexes: {} };
 /** A table may have had a plain program so far, or none. */
 async function installedOutline(version: OpenedVersion): Promise<DefinitionOutline> {
   try {
-    return await version.withProgram((installed) => outlineIn(version, installed));
+    return await outlineIn(version);
   } catch (error) {
     if (error instanceof TableError && error.code === 'TABLE_NO_DEFINITION') return noOutline;
     throw error;
@@ -148,17 +127,11 @@ export async function prepareDeployment(
   });
   const isInstalled = programId === version.programId;
   const plan = planOf(before, outline, survey, isInstalled);
-  const dangers = [...plan.dangers];
-  const warnings = [...plan.warnings];
-  if (!isInstalled) {
-    const changed = changedIndexes(before, outline, survey);
-    warnings.push(...changed.warnings);
-    dangers.push(
-      // A row that is rejected has no entries, so every index would seem to change.
-      ...(dangers.length === 0 ? changed.dangers : []),
-      ...(await unfinishedDangers(version, before, outline)),
-    );
-  }
+  const changes =
+    isInstalled || before === noOutline
+      ? { steps: [], dangers: [] }
+      : await comparePrograms(version, before, program, survey);
+  const dangers = [...plan.dangers, ...changes.dangers];
   const run: PreparedDeployment['run'] = async (target) => {
     throwIfDangerous(dangers);
     if (before === noOutline)
@@ -173,5 +146,5 @@ export async function prepareDeployment(
     throwIfLate(planOf(before, outline, second, isInstalled).dangers);
     return (await target.access.latest({})).version;
   };
-  return { ...plan, dangers, warnings, run };
+  return { ...plan, steps: [...plan.steps, ...changes.steps], dangers, run };
 }

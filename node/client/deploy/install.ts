@@ -14,6 +14,7 @@ import {
   isDefinitionProgram,
 } from '../../program/kind.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
+import { carriedOutline } from '../../program/outline-section.ts';
 import { batchesOf } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { headToConfigure, replaceSettings, requestedControl } from '../tables/admin/configure.ts';
@@ -140,7 +141,8 @@ export async function installProgram(
     sandbox: TableSandbox,
     { access, send }: Omit<DeploymentTarget, 'install'>,
   ): Promise<number> => {
-    const plan = await prepareDeployment(access, { sandbox, programId }, options);
+    const built = { sandbox: { ...sandbox, outline: carriedOutline(program) }, programId };
+    const plan = await prepareDeployment(access, built, options);
     for (const warning of plan.warnings) session.advise?.(withoutControls(warning));
     throwIfDangerous(plan.dangers);
     if (plan.needsRepairs && changesControl(settings))

@@ -1,6 +1,8 @@
 /** Says what a deployment will do, and why it would be refused. */
 import { counted, plainText } from '../../base/text.ts';
-import type { DefinitionOutline } from '../../definition/program.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
+import { mapValues } from '../../definition/shapes.ts';
+import { sortedText } from '../../definition/stored.ts';
 import type { Danger, RowSurvey } from './survey.ts';
 
 /** The strings can contain a user's keys, and are not yet safe for a terminal. */
@@ -71,16 +73,64 @@ function dangerText(danger: Danger, before: DefinitionOutline, after: Definition
   }
 }
 
+/** For each kind of declaration, a description of each one by name. Undefined if the outline does not tell. */
+function declarationsOf(outline: DefinitionOutline) {
+  const { operations, indexes, counters = [], shapes, rules } = outline;
+  const named = (names: readonly string[]) => Object.fromEntries(names.map((name) => [name, '']));
+  const lifetime = (ms: number): string => counted(ms / 3_600_000, 'hour');
+  return {
+    operation: operations,
+    collection: named(Object.keys(indexes)),
+    counter: named(counters),
+    index: named(indexesOf(outline)),
+    stream: rules && mapValues(rules.streams, (ms) => `a lifetime of ${lifetime(ms)}`),
+    'rules of the counter': shapes && mapValues(shapes.counters, sortedText),
+    option: rules && {
+      'ids.lifetimeMs': lifetime(rules.idLifetimeMs),
+      ...(rules.callerCode !== undefined && { 'ids.caller': '' }),
+      ...(rules.passkeys && { passkeys: sortedText(rules.passkeys) }),
+    },
+  } as Record<string, Readonly<Record<string, string>> | undefined>;
+}
+
 function outlineSteps(before: DefinitionOutline, after: DefinitionOutline): string[] {
-  const kinds = [
-    ['operation', ({ operations }: DefinitionOutline) => Object.keys(operations)],
-    ['collection', collectionsOf],
-    ['index', indexesOf],
-  ] as const;
-  return kinds.flatMap(([kind, namesOf]) => [
-    ...lacking(namesOf(after), namesOf(before)).map((name) => `add the ${kind} ${name}`),
-    ...lacking(namesOf(before), namesOf(after)).map((name) => `remove the ${kind} ${name}`),
-  ]);
+  const declared = declarationsOf(before);
+  const steps = Object.entries(declarationsOf(after)).flatMap(([kind, next]) => {
+    const old = declared[kind];
+    if (old === undefined || next === undefined) return [];
+    const [oldNames, names] = [Object.keys(old), Object.keys(next)];
+    const changes = names
+      .filter((name) => oldNames.includes(name) && old[name] !== next[name])
+      .map((name) => `change the ${kind} ${name} from ${old[name]} to ${next[name]}`);
+    if (kind === 'rules of the counter') return changes;
+    return [
+      ...lacking(names, oldNames).map((name) => `add the ${kind} ${name}`),
+      ...lacking(oldNames, names).map((name) => `remove the ${kind} ${name}`),
+      ...changes,
+    ];
+  });
+  const inputs = Object.entries(before.shapes?.inputs ?? {})
+    .filter(([name]) => after.shapes !== undefined && Object.hasOwn(after.operations, name))
+    .filter(([name, shape]) => sortedText(shape) !== sortedText(after.shapes!.inputs[name]))
+    .map(([name]) => `change the input of the operation ${name}`);
+  return [...steps, ...inputs];
+}
+
+/** What the new program refuses until the deployment has finished. */
+function refusalSteps(
+  { migrations = [], indexSources = {} }: DefinitionOutline,
+  survey: RowSurvey,
+) {
+  const uniques = Object.keys(indexSources).filter((index) => indexSources[index]!.isUnique);
+  const targets = [...survey.routes.keys()].flatMap((route) => {
+    const [from, into] = route.split(' ');
+    return from !== into && migrations.some((move) => move.from === from) ? into! : [];
+  });
+  return [...new Set(targets)].map((name) => {
+    const hasUnique = uniques.some((index) => index.startsWith(`${name}.`));
+    const writes = hasUnique ? 'writes of new unique values, ' : '';
+    return `until the rows have moved, ${writes}lists, bulk operations and imports of ${name} are refused`;
+  });
 }
 
 /** The key of an id does not show the types of its parts. */
@@ -92,40 +142,6 @@ function idDangers(before: DefinitionOutline, after: DefinitionOutline, survey: 
     if (old === undefined || next === undefined || `${old}` === `${next}`) return [];
     return `the rows of ${from} have ids of the form [${old.join(', ')}]; keep those idParts`;
   });
-}
-
-/**
- * Until its first repair, the new program trusts an index whose values change. The rows can show such a change, but
- * a writer can also store the first such row after the survey, so a changed source text counts too.
- */
-export function changedIndexes(
-  { indexSources: before = {} }: DefinitionOutline,
-  { indexSources: after = {} }: DefinitionOutline,
-  { indexes, enforced }: RowSurvey,
-): Pick<DeploymentPlan, 'dangers' | 'warnings'> {
-  const dangers: string[] = [];
-  const warnings: string[] = [];
-  for (const [index, { hash, isUnique }] of Object.entries(after)) {
-    const isEdited = before[index]?.isUnique === isUnique && before[index].hash !== hash;
-    if (isUnique && (isEdited || (indexes.has(index) && enforced.has(index))))
-      dangers.push(`the unique index ${index} changes; give the index a new name`);
-    else if (isEdited)
-      warnings.push(
-        `the index ${index} changes, so its lists can be wrong until the deployment has checked it; a new name for the index avoids that`,
-      );
-  }
-  return { dangers, warnings };
-}
-
-/** The numbers of the installed migrations that the new definition lacks. */
-export function droppedMigrations(before: DefinitionOutline, after: DefinitionOutline): number[] {
-  return (before.migrations ?? []).flatMap(({ text }, number) =>
-    after.migrations?.some((one) => one.text === text) ? [] : [number],
-  );
-}
-
-export function unfinishedText(text: string, rows: number): string {
-  return `the installed migration "${text}" has not been stored in ${counted(rows, 'row')}; keep it until a deployment has finished, or abandon it with \`anwansi table configure --unchecked\``;
 }
 
 /** @param isInstalled - Whether the table already has the program of `after`. */
@@ -141,7 +157,10 @@ export function planOf(
   });
   const builds = [...survey.indexes.keys()].sort().map((index) => {
     const verb = indexesOf(before).includes(index) ? 'rebuild' : 'build';
-    return `${verb} the index ${index}; its lists are refused meanwhile`;
+    const writes = after.indexSources?.[index]?.isUnique
+      ? ', writes of new values, bulk operations and imports'
+      : '';
+    return `${verb} the index ${index}; its lists${writes} are refused meanwhile`;
   });
   const { oldEntryCount } = survey;
   const cleanup =
@@ -158,7 +177,7 @@ export function planOf(
     dangers.map((danger) => dangerText(danger, before, after)).sort();
   const dangers = [...survey.dangers.values()];
   return {
-    steps: [...outlineSteps(before, after), ...repairs],
+    steps: [...outlineSteps(before, after), ...repairs, ...refusalSteps(after, survey)],
     dangers: [
       ...textsOf(dangers.filter((danger) => !isOld(danger))),
       ...idDangers(before, after, survey),

@@ -3,11 +3,12 @@ import { quoted, textAt } from '../../../protocol/table/row.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import type { RowFindings } from '../../definition/inspect.ts';
 import { indexStatePrefix, settingsKey, textHash } from '../../definition/keys.ts';
-import type { DefinitionOutline } from '../../definition/program.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { OpenedVersion } from '../typed/access.ts';
 import { askWithRows } from '../typed/reads.ts';
 import { scanPages } from '../typed/scan.ts';
+import { emptyCensus, noteRow, type RowCensus } from './census.ts';
 import { firstKeys } from './pieces.ts';
 
 export type SurveyedProgram = {
@@ -39,8 +40,9 @@ export type RowSurvey = {
   readonly migrated: number[];
   /** The indexes that are not right and complete, as COLLECTION.INDEX, each with a key that shows that, if any. */
   readonly indexes: Map<string, string | null>;
-  /** The unique indexes that the new program would take for complete. */
-  readonly enforced: Set<string>;
+  /** Those of `indexes` that the program itself knows to be incomplete. */
+  readonly incomplete: Set<string>;
+  readonly census: RowCensus;
   /** How many rows of each collection lack a default. */
   readonly defaulted: Map<string, number>;
   /** For each pair `FROM INTO` of a present and a future collection, the key of one row. */
@@ -49,6 +51,17 @@ export type RowSurvey = {
   isMovePending: boolean;
   /** How many index entries belong to no declared index. */
   oldEntryCount: number;
+};
+
+/** The replacement of an installed definition. */
+export type ProgramChange = {
+  readonly version: OpenedVersion;
+  readonly installed: SurveyedProgram;
+  /** False if the installed program has runtime 2, which lacks `$inspect` and `$migrate`. */
+  readonly canInspect: boolean;
+  readonly next: SurveyedProgram;
+  /** The survey with the next program. */
+  readonly survey: RowSurvey;
 };
 
 export type SurveyOptions = {
@@ -107,9 +120,10 @@ function addFindings(survey: RowSurvey, share: ShareRows, key: string, found: Ro
   if (share.taken?.has(to)) addDanger(survey, 'collision', name, to);
   share.taken?.add(to);
   const subjectOf = (index: string): string => `${key.slice(indexStatePrefix.length)}.${index}`;
-  for (const subject of incomplete.map(subjectOf))
+  for (const subject of incomplete.map(subjectOf)) {
+    survey.incomplete.add(subject);
     if (!survey.indexes.has(subject)) survey.indexes.set(subject, null);
-  for (const index of found.enforced ?? []) survey.enforced.add(subjectOf(index));
+  }
   if (found.lacksDefaults) survey.defaulted.set(name, (survey.defaulted.get(name) ?? 0) + 1);
   for (const number of migrations) survey.migrated[number] = (survey.migrated[number] ?? 0) + 1;
   if (migrations.length > 0 || found.lacksDefaults) share.repairs.add(key);
@@ -137,7 +151,8 @@ function compareEntries(survey: RowSurvey, share: ShareRows, { indexes }: Defini
     if (!wanted.has(entry) || quoted(wanted.get(entry)!.id) !== id) addWrong(entry, entry);
 }
 
-async function inspect(
+/** @param rows - The JSON of each key. */
+export async function inspectRows(
   version: OpenedVersion,
   { sandbox }: SurveyedProgram,
   rows: ReadonlyMap<string, string>,
@@ -166,7 +181,8 @@ export async function surveyRows(
     dangersLeft: dangerCountMax,
     migrated: [],
     indexes: new Map(),
-    enforced: new Set(),
+    incomplete: new Set(),
+    census: emptyCensus(),
     defaulted: new Map(),
     routes: new Map(),
     isMovePending: false,
@@ -202,9 +218,10 @@ export async function surveyRows(
       for (const line of lines) {
         const key = textAt(line);
         const value = valueOfLine(line, quoted(key));
+        if (number === 0) noteRow(survey.census, outline, key, value);
         if (sortRow(share, number, key, value)) rows.set(key, value);
       }
-      await inspect(version, program, rows, addFindings.bind(null, survey, share));
+      await inspectRows(version, program, rows, addFindings.bind(null, survey, share));
       done += lines.length;
       options.onProgress?.(Math.floor(done / shareCount), version.rowCount);
     }

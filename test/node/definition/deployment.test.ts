@@ -19,7 +19,7 @@ const first = define({ rows: { accounts: collection(Old, { byTown }) } });
 
 const New = v.object({ cents: v.number(), city: v.string(), level: v.number() });
 const newIndexes = {
-  byTown: { group: (row: Untyped) => row.city.toUpperCase() },
+  byCity: { group: (row: Untyped) => row.city.toUpperCase() },
   byCents: { sort: (row: Untyped) => row.cents },
 };
 const changesOver = (over: string) => [
@@ -108,7 +108,7 @@ test('the plan names each step with its rows', async () => {
   expect((await scene.plan(moved)).steps).toEqual([
     'add the collection customers',
     'remove the collection accounts',
-    'add the index customers.byTown',
+    'add the index customers.byCity',
     'add the index customers.byCents',
     'remove the index accounts.byTown',
     'rename customers.town to city: 3 rows',
@@ -116,8 +116,9 @@ test('the plan names each step with its rows', async () => {
     'fill in customers.level: 3 rows',
     'move the rows of accounts into customers: 3 rows',
     'build the index customers.byCents; its lists are refused meanwhile',
-    'build the index customers.byTown; its lists are refused meanwhile',
+    'build the index customers.byCity; its lists are refused meanwhile',
     'delete 3 rows of former indexes',
+    'until the rows have moved, lists, bulk operations and imports of customers are refused',
   ]);
 });
 
@@ -170,7 +171,11 @@ describe('a dangerous change is refused, and the table stays as it was', () => {
       accounts(Old, {}, over({ fill: { note: () => 'x'.repeat(17_000) } })),
       'at most 16384 bytes',
     ],
-    ['a rename onto a field', accounts(Old, {}, over({ rename: { town: 'euros' } })), 'has both'],
+    [
+      'a rename onto a field',
+      accounts(v.omit(Old, ['town']), {}, over({ rename: { town: 'euros' } })),
+      'has both',
+    ],
     [
       'a move that leaves rows behind',
       {
@@ -271,17 +276,17 @@ test('a collection can be split or deleted, and the settings are migrated', asyn
   });
 });
 
-test('an index whose function has changed is refused from the first repair until the last', async () => {
+test('an index that was changed without a check is refused from the first repair until the last', async () => {
   const scene = await filled(300);
   const changed = define({
     rows: { accounts: collection(Old, { byTown: { group: () => 'all' } }) },
   });
-  const table = scene.clientOf(changed);
+  await expect(scene.deploy(changed)).rejects.toThrow('give the index a new name');
+  const table = await scene.install(changed);
   const list = () => table.$rows.accounts.list('byTown', { group: 'all' });
   const seen: unknown[] = [];
   const beforeSend = async () => seen.push(await list().catch((error: Untyped) => error.refusal));
-  const { steps, warnings } = await scene.deploy(changed, { beforeSend });
-  expect(warnings).toEqual([expect.stringContaining('the index accounts.byTown changes')]);
+  const { steps } = await scene.deploy(changed, { beforeSend });
   expect(steps).toEqual(['rebuild the index accounts.byTown; its lists are refused meanwhile']);
   expect(new Set(seen.slice(1))).toEqual(new Set(['index-incomplete']));
   expect((await list()).rows).toHaveLength(300);
@@ -297,7 +302,10 @@ test('an index that keeps its entries stays readable while its field is renamed'
     },
     migrations: [{ over: 'accounts', rename: { town: 'city' } }],
   });
-  expect((await scene.plan(renamed)).steps).toEqual(['rename accounts.town to city: 3 rows']);
+  expect(await scene.plan(renamed)).toMatchObject({
+    steps: ['rename accounts.town to city: 3 rows'],
+    dangers: [],
+  });
   const table = await scene.install(renamed);
   await table.patchAll(null);
   const { rows } = (await table.read(['accounts', 'list', 'byTown', { group: 'town1' }])).value;
@@ -359,7 +367,7 @@ test('a migration cannot be dropped before all its rows are stored', async () =>
   const rows = { accounts: collection(Old, { byTown }) };
   const filling = define({ rows, migrations: [{ over: 'accounts', fill: { note: () => 'x' } }] });
   await scene.install(filling);
-  await expect(scene.deploy(first)).rejects.toThrow('has not been stored in 3 rows');
+  await expect(scene.deploy(first)).rejects.toThrow('has not been stored');
   await scene.deploy(filling);
   await scene.deploy(first);
 });
@@ -410,6 +418,9 @@ describe('a unique index with another function', () => {
     await scene.install(by((row) => row.email));
     await scene.table.write(['users', 'set', 'x', { email: 'k@x' }]);
     expect((await scene.plan(by((row2) => row2.email))).dangers).toEqual([]);
+    await scene.install(by(({ email }) => email));
+    expect((await scene.plan(by(({ email: email2 }) => email2))).dangers).toEqual([]);
+    await scene.install(by((row) => row.email));
     await expect(scene.deploy(by((row) => row.email.toLowerCase()))).rejects.toThrow('a new name');
     await expect(scene.deploy(by((row) => row.email2 ?? row.email))).rejects.toThrow('a new name');
   });
@@ -568,8 +579,28 @@ test.each([
   [{ over: 'accounts', remove: 'note' }, 'takes one of'],
   [{ over: 'accounts', fill: { level: 1 } }, 'takes one of'],
   [{ over: 'accounts', remove: [], rename: {} }, 'takes one of'],
+  [{ over: 'accounts', remove: ['note'] }, 'note, which is still in the schema'],
+  [{ over: 'accounts', rename: { town: 'city' } }, 'town, which is still in the schema'],
+  [{ over: 'accounts', fill: { level: () => 1 } }, 'a new row cannot have level'],
 ])('the migration %j is a mistake', (migration, text) => {
   expect(() => define({ rows: { accounts: collection(Old) }, migrations: [migration] })).toThrow(
     text,
   );
+});
+
+test('a field cannot be both filled in and renamed, even under a schema that allows any field', () => {
+  const rows = { accounts: collection(v.looseObject({})) };
+  const fill = { over: 'accounts', fill: { level: () => 1 } };
+  define({ rows, migrations: [fill] });
+  const migrations = [fill, { over: 'accounts', rename: { level: 'tier' } }];
+  expect(() => define({ rows, migrations })).toThrow('a new row cannot have level');
+});
+
+test('a finished move takes one key of a call, and a pending one a key for each row', async () => {
+  const scene = await filled();
+  const table = await scene.install(moved);
+  const ids = Array.from({ length: 1_023 }, (_, at) => `${at}`);
+  await expect(table.read(['customers', 'getMany', ids])).rejects.toThrow('1024 keys');
+  await scene.deploy(moved);
+  expect((await table.read(['customers', 'getMany', ids])).value).toHaveLength(ids.length);
 });
