@@ -5,7 +5,7 @@ import type { LimitChange } from '../../../protocol/account/limit-change.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import {
-  feeBounds,
+  feeBounds, isWithinBounds,
   issuableTokens,
   type LimitChangeDetails,
   limitChangeDetails,
@@ -163,11 +163,15 @@ async function vote(session: SeatState, values: MotionValues): Promise<void> {
       `The next motion has the number ${before.motions.next}: ${voteCommand(before.motions.next, details)}`,
     );
 
+  // A node's refusal is no proof, so only a vote that is never sent is known to have no effect.
+  const limits = { ...before, issued: BigInt(before.issued), leastFee: BigInt(before.leastFee) };
+  if (number === before.motions.next && !isWithinBounds(change, limits, genesis))
+    throw catalogued('MOTION_BOUNDS', boundsText(change, before, genesis));
+
   context.output.repeating(() => 'A vote is safe to repeat, because each motion passes only once.');
   const action = { kind: 'motion', number, change } as const;
   const outcome = await orderActions(client, owner, [action], context).catch((error: unknown) => {
     const code = error instanceof ProtocolError ? error.code : null;
-    if (code === 'MOTION_BOUNDS') throw catalogued(code, boundsText(change, before, genesis));
     // The other owners may have passed this very motion.
     return code === 'MOTION_NUMBER' ? null : Promise.reject(error);
   });

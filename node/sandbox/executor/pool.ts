@@ -42,7 +42,7 @@ import {
   subtaskTask,
   transactOutcome,
 } from './outcome.ts';
-import { type SandboxProcess, startError, startProcess } from './process.ts';
+import { type SandboxFailure, type SandboxProcess, startError, startProcess } from './process.ts';
 import { type ChildCommand, childCommand, type Hardening, probeHardening } from './sandbox.ts';
 import { testEngine } from './self-test.ts';
 import {
@@ -96,6 +96,8 @@ export type ExecutorOptions = {
   readonly haltedBytesMax?: number;
   /** Called when a slice starts or ends, with its turn and the kind of event. */
   readonly watch?: (event: SliceEvent) => void;
+  /** Called at most once for each child, if it dies or is stuck. */
+  readonly onFailure?: (failure: SandboxFailure) => void;
 };
 
 export type SliceEvent = {
@@ -141,7 +143,7 @@ function commandFor(
   try {
     return childCommand(hardening, readable, entry);
   } catch (cause) {
-    throw startError(`cannot open ${readable.join(', ')}`, { cause });
+    throw startError(`cannot open its folders: ${(cause as Error).message}`, { cause });
   }
 }
 
@@ -342,7 +344,7 @@ function openPool(command: ChildCommand, places: number, options: ExecutorOption
     return false;
   };
 
-  const crew = gatherCrew(command, places + haltedCountMax, pump);
+  const crew = gatherCrew(command, places + haltedCountMax, pump, options.onFailure);
   const { boundMemory, abandon, isSpent } = childLimits(crew, order, options);
   const { startChildren, trimming } = poolSizing(crew, order, places);
   const submit: Pool['submit'] = (task, guard, signal, turn) =>
@@ -508,6 +510,7 @@ export function gatherCrew(
   command: ChildCommand,
   countMax: number,
   changed: () => void,
+  onFailure?: (failure: SandboxFailure) => void,
 ): PoolState {
   const members = new Set<Member>();
   const leaving = new Set<SandboxProcess>();
@@ -523,7 +526,7 @@ export function gatherCrew(
     member.process.kill();
   };
   const startOne = async (): Promise<void> => {
-    const child = startProcess(command);
+    const child = startProcess(command, onFailure);
     starting += 1;
     leaving.add(child);
     try {

@@ -25,6 +25,8 @@ import {
 /** Milliseconds that a child may take to start on a busy computer. */
 const startMsMax = 30_000;
 const stepMsMax = 250;
+/** A child whose task gets no CPU time for this long is reported as stuck. */
+const stuckMs = 10_000;
 const stderrCharactersMax = 2_000;
 
 export type ExecutorErrorDetail =
@@ -59,6 +61,9 @@ function describe(detail: ExecutorErrorDetail): string {
 export function startError(reason: string, options?: ErrorOptions): ExecutorError {
   return new ExecutorError({ code: 'EXECUTOR_START', reason }, options);
 }
+
+/** A child has ended without being asked to, or makes no progress. */
+export type SandboxFailure = { readonly kind: 'died' | 'stuck'; readonly reason: string };
 
 export type SandboxProcess = {
   readonly pid: number;
@@ -108,7 +113,10 @@ const local = (failure: 'timeout' | 'killed', reason: string): TaskResult => ({
 });
 
 /** Starts a child. */
-export function startProcess({ command, args }: ChildCommand): SandboxProcess {
+export function startProcess(
+  { command, args }: ChildCommand,
+  onFailure?: (failure: SandboxFailure) => void,
+): SandboxProcess {
   const child = spawn(command, args, {
     cwd: '/',
     env: {},
@@ -133,20 +141,31 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
   });
   ready.catch(() => {});
   const startTimer = setTimeout(() => child.kill('SIGKILL'), startMsMax);
+  const health = watchHealth(child.pid, () => pending?.watch, onFailure);
+  /** Kills a child that misbehaves, and fails its task. */
+  const abort = (failure: 'timeout' | 'killed', reason: string): void => {
+    health.report({ kind: failure === 'timeout' ? 'stuck' : 'died', reason });
+    child.kill('SIGKILL');
+    pending?.settle(local(failure, reason));
+  };
 
   const exited = new Promise<void>((resolve) => {
     const gone = (reason: string, options?: ErrorOptions): void => {
       alive.delete(child);
       clearTimeout(startTimer);
       const last = stderrTail.trim();
-      fail(startError(last === '' ? reason : `${reason}: ${last}`, options));
-      pending?.settle(local('killed', last === '' ? reason : `${reason}: ${last}`));
+      const text = last === '' ? reason : `${reason}: ${last}`;
+      health.report({ kind: 'died', reason: text });
+      fail(startError(text, options));
+      pending?.settle(local('killed', text));
       resolve();
     };
     child.once('error', (cause) => gone(cause.message, { cause }));
-    child.once('exit', (code, signal) =>
-      gone(`the sandbox process ended with ${signal ?? `code ${code}`}`),
-    );
+    child.once('exit', (code, signal) => {
+      // A terminal or a service manager stops a node together with its children.
+      if (pending === null && (signal === 'SIGINT' || signal === 'SIGTERM')) health.stop();
+      gone(`the sandbox process ended with ${signal ?? `code ${code}`}`);
+    });
   });
 
   child.on('message', (message: ChildMessage | null) => {
@@ -166,18 +185,14 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     child.stdout!,
     child.stdin!,
     () => pending?.answerer ?? null,
-    () => {
-      child.kill('SIGKILL');
-      pending?.settle(local('killed', 'invalid request from the sandbox process'));
-    },
+    () => abort('killed', 'invalid request from the sandbox process'),
   );
 
   const run = (task: Task, guard: TaskTimeout): Promise<TaskResult> =>
     new Promise((resolve) => {
-      const watch = watchWall(guard, workedMs, () => {
-        child.kill('SIGKILL');
-        pending?.settle(local('timeout', `no response within ${guard.wallMs} ms`));
-      });
+      const watch = watchWall(guard, workedMs, () =>
+        abort('timeout', `no response within ${guard.wallMs} ms`),
+      );
       keepAlive(child, true);
       pending = {
         answerer: answererOf(task),
@@ -217,11 +232,45 @@ export function startProcess({ command, args }: ChildCommand): SandboxProcess {
     worn: () => worn,
     lost: () => isLost(child),
     kill: () => {
+      health.stop();
       // Keep the event loop alive for callers that are waiting for the child to exit.
       child.ref();
       child.kill('SIGKILL');
     },
   };
+}
+
+type HealthWatch = {
+  /** Passes on only a child's first failure, and none after `stop`. */
+  readonly report: (failure: SandboxFailure) => void;
+  readonly stop: () => void;
+};
+
+/** Notices a stuck child long before its timeout, which is extended while it gets no CPU time. */
+function watchHealth(
+  pid: number | undefined,
+  watchOfTask: () => WallWatch | undefined,
+  onFailure: ((failure: SandboxFailure) => void) | undefined,
+): HealthWatch {
+  let isStopped = false;
+  let before: { readonly watch: WallWatch; readonly workedMs: number | null } | undefined;
+  const timer = setInterval(() => {
+    const watch = watchOfTask();
+    const now = watch?.isHalted() === false ? { watch, workedMs: processorMs(pid) } : undefined;
+    const isSameTask = now !== undefined && now.watch === before?.watch;
+    if (isSameTask && now.workedMs !== null && now.workedMs === before?.workedMs)
+      report({ kind: 'stuck', reason: `its task got no CPU time for ${stuckMs} ms` });
+    before = now;
+  }, stuckMs).unref();
+  const stop = (): void => {
+    isStopped = true;
+    clearInterval(timer);
+  };
+  const report = (failure: SandboxFailure): void => {
+    if (!isStopped) onFailure?.(failure);
+    stop();
+  };
+  return { report, stop };
 }
 
 function answererOf(task: Task): Answerer | null {
@@ -337,6 +386,7 @@ type WallWatch = {
   readonly step: () => void;
   readonly halt: () => void;
   readonly goOn: () => void;
+  readonly isHalted: () => boolean;
   /** Stops the watch and returns the elapsed milliseconds, excluding halts. */
   readonly stop: () => number;
 };
@@ -411,6 +461,7 @@ function watchWall(
       halted = false;
       arm();
     },
+    isHalted: () => halted,
     stop: () => {
       pass();
       stopped = true;

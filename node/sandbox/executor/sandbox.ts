@@ -162,6 +162,10 @@ export function childCommand(
   const openFiles = openFilesFolder === null ? [] : [openFilesFolder];
   const allowed = new Set([...childFolders, entry, ...openFiles, ...places]);
   const memo = currentMemo();
+  // Node ignores the rest of a path after a `*`, which would let the child read the keys beside it.
+  const starred = [...allowed, memo?.folder ?? ''].find((path) => path.includes('*'));
+  if (starred !== undefined)
+    throw new Error(`${starred} contains a *, which Node reads as a wildcard; rename that folder`);
   if (memo !== undefined) allowed.add(resolve(memo.folder, `${rewrittenKind}-*`));
   const [command, ...args] = [
     ...wrapper,

@@ -27,6 +27,7 @@ export type MetricsDeps = LedgerMetricsDeps & {
   readonly measures: readonly Measure[];
   /** How often peers have exceeded each limit of their budget. */
   readonly exceeded?: () => Readonly<Record<string, number>>;
+  readonly sandboxFailures?: Readonly<Record<string, number>> | undefined;
   /** Whether to include metrics of the process. Only one node per process may. */
   readonly process: boolean;
 };
@@ -51,6 +52,7 @@ export function createMetrics(deps: MetricsDeps): Metrics {
   describeLanes(deps.node, registry);
   countDamagedPages(deps.node, registry);
   countExcesses(deps, registry);
+  countSandboxFailures(deps, registry);
   for (const { name, help, read } of [...pageMeasures(deps.node), ...deps.measures]) {
     const gauge: Gauge = new Gauge({
       name,
@@ -191,6 +193,19 @@ function countExcesses({ exceeded }: MetricsDeps, registry: Registry): void {
       excesses.reset();
       for (const [limit, count] of Object.entries(exceeded?.() ?? {}))
         excesses.inc({ limit }, count);
+    },
+  });
+}
+
+function countSandboxFailures({ sandboxFailures = {} }: MetricsDeps, registry: Registry): void {
+  const failures: Counter<'kind'> = new Counter({
+    name: 'anwansi_sandbox_failures_total',
+    help: 'Sandbox processes that died or were stuck.',
+    labelNames: ['kind'],
+    registers: [registry],
+    collect: () => {
+      failures.reset();
+      for (const [kind, count] of Object.entries(sandboxFailures)) failures.inc({ kind }, count);
     },
   });
 }

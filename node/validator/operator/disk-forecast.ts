@@ -5,13 +5,13 @@
  * loses nothing. Blobs and journals grow only until they reach their quotas. All other use of the disk,
  * also by other programs, is assumed to keep growing.
  */
-import { readdir, stat, statfs } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import type { Finding } from '../../api-schema/schemas.ts';
 import { readBounded, writeWhole } from '../../base/files.ts';
 import { journalShare } from '../runtime/resources.ts';
-import { diskRemedy } from './disk-space.ts';
+import { diskRemedy, diskSpace } from './disk-space.ts';
 import type { Log } from './log.ts';
 import type { ServerDeps } from './start.ts';
 
@@ -34,6 +34,8 @@ const sampleSchema = z.object({
   atMs: z.number(),
   /** All that is used on the disk, including the parts below. */
   usedBytes: z.number(),
+  /** The samples of release 0.8 lack it. */
+  freeBytes: z.number().optional(),
   blobs: z.number(),
   journal: z.number(),
 });
@@ -45,12 +47,10 @@ export type DiskState = DiskSample & {
 };
 
 export async function measureDisk({ node, config, paths }: ServerDeps): Promise<DiskState> {
-  const { blocks, bfree, bavail, bsize } = await statfs(paths.data);
   const quotaBytes = config.blobs.quota_bytes;
   return {
     atMs: Date.now(),
-    usedBytes: (blocks - bfree) * bsize,
-    freeBytes: bavail * bsize,
+    ...(await diskSpace(paths.data)),
     blobs: node.blobs.bytes(),
     journal: await folderBytes(join(paths.data, 'journal')),
     quotas: { blobs: quotaBytes, journal: quotaBytes * journalShare },
@@ -67,8 +67,10 @@ async function folderBytes(folder: string): Promise<number> {
 /** Infinity if the disk will not fill at the rate between the two measurements. */
 export function daysUntilFull(before: DiskSample, now: DiskState): number {
   const perDay = (name: keyof DiskSample): number =>
-    ((now[name] - before[name]) * dayMs) / (now.atMs - before.atMs);
-  const otherPerDay = quotaNames.reduce((rest, name) => rest - perDay(name), perDay('usedBytes'));
+    ((now[name] - (before[name] ?? now[name])) * dayMs) / (now.atMs - before.atMs);
+  // Snapshots of ZFS take free space without using blocks, and a disk that was enlarged hides its growth.
+  const lostPerDay = Math.max(perDay('usedBytes'), -perDay('freeBytes'));
+  const otherPerDay = quotaNames.reduce((rest, name) => rest - perDay(name), lostPerDay);
   const filling = quotaNames
     .filter((name) => perDay(name) > 0)
     .map((name) => ({ rate: perDay(name), room: Math.max(0, now.quotas[name] - now[name]) }))
@@ -103,7 +105,7 @@ export async function watchDisk(
   const recentAt = (nowMs: number): readonly DiskSample[] =>
     samples.filter(({ atMs }) => atMs <= nowMs && nowMs - atMs <= sampleAgeMsMax);
   const sample = async (): Promise<void> => {
-    const { freeBytes: _free, quotas: _quotas, ...taken } = await measure();
+    const { quotas: _quotas, ...taken } = await measure();
     const recent = recentAt(taken.atMs);
     // Frequent restarts must not fill the file.
     if (recent.some(({ atMs }) => taken.atMs - atMs < hourMs / 2)) return;

@@ -6,6 +6,7 @@ import { makeFolder } from '../../base/files.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
 import { allowedStores, type StoreAccess, storesSchema } from '../../object-store/allowed.ts';
 import { withStores } from '../../object-store/stores.ts';
+import { sandboxFailures } from './sandbox-failures.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerDeps } from '../fleet/worker.ts';
@@ -78,7 +79,7 @@ export async function startWorker(
     await makeFolder(scratch);
     const cache = await openBlobStore({ directory, quotaBytes: cacheBytes, isTemporary: true });
     await logHostFindings(options.log);
-    const pool = await createExecutor({ children: options.cores, readable: [directory, scratch] });
+    const pool = await createExecutor({ children: options.cores, readable: [directory, scratch], onFailure: sandboxFailures(options.log).report });
     const executor = wrap(withStores(pool, { stores, scratch }));
     await runWorker({ ...options, login, executor, cache, scratch }, signal).finally(async () => {
       await pool.close();

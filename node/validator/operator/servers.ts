@@ -61,6 +61,7 @@ const apiServer: ServerStart = async (parts) => {
     peers,
     measures,
     exceeded,
+    sandboxFailures: parts.sandboxFailures,
     tableGrowth: growth.bytesPerDay,
     accounts: config.metrics.accounts,
     process: true,

@@ -43,6 +43,8 @@ import type { Executor } from '../../base/interfaces.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { allowedStores } from '../../object-store/allowed.ts';
 import { withStores } from '../../object-store/stores.ts';
+import { type SandboxFailures, sandboxFailures } from './sandbox-failures.ts';
+import { threadDeaths } from '../tables/trie/store/kernel-threads.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import { epochOf } from '../api/epoch-view.ts';
 import { attestPlugin } from '../attest/attester.ts';
@@ -95,6 +97,7 @@ export type ServerDeps = {
   readonly fleet?: SeatFleet | null;
   readonly gate?: Membership | null;
   readonly settings: LiveSettings;
+  readonly sandboxFailures?: SandboxFailures['counts'];
 };
 
 export type RunningServer = {
@@ -172,7 +175,13 @@ async function startWith(options: ValidatorOptions, opened: OpenResources): Prom
   const scratch = await mkdtemp(join(paths.scratch, 'run-'));
   opened.add('the scratch folder', () => rm(scratch, { recursive: true, force: true }));
   const stores = await allowedStores(config.stores ?? [], paths.data);
+  const onThreadDeath = (reason: string): void =>
+    log.warn({ reason }, 'a worker thread for tables has died; the main thread does its work');
+  threadDeaths.on('died', onThreadDeath);
+  opened.add('the log of threads', () => void threadDeaths.off('died', onThreadDeath));
+  const sandboxes = sandboxFailures(log);
   const pool = await createExecutor({
+    onFailure: sandboxes.report,
     children: config.sandboxes.count,
     readable: [blobs, scratch],
     tableReadable: await tableReadableOf(paths.data),
@@ -253,6 +262,7 @@ async function startWith(options: ValidatorOptions, opened: OpenResources): Prom
     fleet,
     gate,
     settings,
+    sandboxFailures: sandboxes.counts,
   };
   for (const start of options.servers) {
     const server = await start(deps);

@@ -1,5 +1,5 @@
 /** Runs a whole development network in this process: over libp2p on loopback, or in memory. */
-import { rm, statfs } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import {
@@ -19,6 +19,7 @@ import { withStores } from '../../object-store/stores.ts';
 import { type ChildPool, createExecutor } from '../../sandbox/executor/pool.ts';
 import { memoryNetworks } from '../network/memory.ts';
 import type { Libp2pNetwork } from '../network/network.ts';
+import { freeBytes } from '../operator/disk-space.ts';
 import { installHashes } from './hashes.ts';
 import {
   type AnwansiNode,
@@ -119,7 +120,7 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
     const networks = options.inMemory ? memoryNetworks(genesis.seats.length) : hosts;
     const { sharesItems = false, faulty, fault } = options;
     const isTemporary = options.kept === undefined;
-    const roomBytes = sharesItems ? Math.floor(diskShare * (await freeBytes(root))) : 0;
+    const roomBytes = sharesItems ? Math.floor(diskShare * (await freeBytes(root).catch(() => 0))) : 0;
     const blobQuotaBytes = Math.max(defaultQuotaBytes, roomBytes);
     const faultOf = (seat: number) => (seat >= genesis.seats.length - faulty ? fault : null);
     const starts = directories.map((directory, seat) => {
@@ -174,14 +175,6 @@ async function createHosts(
         ...(listen === undefined ? {} : { listen: [listen(seat)] }),
       }),
     ),
-  );
-}
-
-/** Free disk space in bytes; 0 if the system does not report it. */
-function freeBytes(directory: string): Promise<number> {
-  return statfs(directory).then(
-    ({ bavail, bsize }) => bavail * bsize,
-    () => 0,
   );
 }
 

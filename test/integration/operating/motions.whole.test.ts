@@ -59,7 +59,7 @@ test('with rules 7, three of four owners issue tokens, once', async () => {
   await vote('--number 1 --issue 5', /--issue and --to belong together/);
   await vote(`--number 1 ${issue} --least-fee 2`, /exactly one change/);
   await vote('--number 1 --table-bytes 1GB', /MOTION_BOUNDS .* 64 GiB, and can only be raised/);
-  await vote('--number 1 --least-fee 0', /MOTION_BOUNDS .* from 1 to 256.*safe to repeat/s);
+  await vote('--number 1 --least-fee 0', /MOTION_BOUNDS .* from 1 to 256.*was not applied/s);
   await vote(`--number 1 --issue ${2n ** 64n - 1n} --to ${key}`, /MOTION_BOUNDS .* at most/);
   await vote(`--number 2 ${issue}`, /MOTION_NUMBER motion 2 was not open yet/);
   await vote(`--number 1 ${issue}`, /1 of the 3 votes/);

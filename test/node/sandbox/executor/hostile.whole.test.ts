@@ -1,5 +1,6 @@
 // Goal: a hostile program harms neither its seat nor the next program.
 // Method: real children, some of which are killed, short of memory or given a missing input.
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createExecutor } from '../../../../node/sandbox/executor/pool.ts';
@@ -9,6 +10,7 @@ import {
   isWrappedBy,
   probeHardening,
 } from '../../../../node/sandbox/executor/sandbox.ts';
+import type { Task } from '../../../../node/sandbox/executor/task.ts';
 import { placeStates } from '../../../../protocol/execution/evaluate.ts';
 import { fuelCallMax, fuelFoldMax } from '../../../../protocol/params.ts';
 import { i32, i64, op, program, unsigned } from '../../../fixtures/programs/assemble.ts';
@@ -202,6 +204,40 @@ describe('hostile programs', () => {
     expect(await outcome).toMatchObject(local('killed', /SIGKILL/));
     await expectHealthy();
     expect(executor().pids()).not.toContain(pid);
+  });
+
+  test('a child that is killed or stuck is reported once, but one that is dismissed is not', async () => {
+    const command = childCommand(await probeHardening(), [directory]);
+    const failures: string[] = [];
+    const stuck = Promise.withResolvers<void>();
+    const [dismissed, killed, stopped] = ['dismissed', 'killed', 'stopped'].map((name) =>
+      startProcess(command, ({ kind, reason }) => {
+        failures.push(`${name} ${kind}: ${reason}`);
+        if (kind === 'stuck') stuck.resolve();
+      }),
+    );
+    await Promise.all([dismissed!.ready, killed!.ready, stopped!.ready]);
+    dismissed!.kill();
+    process.kill(killed!.pid, 'SIGKILL');
+    process.kill(stopped!.pid, 'SIGSTOP');
+    // The child never reads its task.
+    const running = stopped!.run({ kind: 'fold' } as Task, { wallMs: 600_000, each: 'task' });
+    await stuck.promise;
+    process.kill(stopped!.pid, 'SIGKILL');
+    await Promise.all([running, dismissed!.exited, killed!.exited]);
+    expect(failures).toEqual([
+      'killed died: the sandbox process ended with SIGKILL',
+      expect.stringMatching(/^stopped stuck: its task got no CPU time/),
+    ]);
+  });
+
+  test('a path with a wildcard is refused, because it would allow its siblings', async () => {
+    const starred = join(directory, 'node*1');
+    mkdirSync(starred);
+    await expect(createExecutor({ readable: [starred] })).rejects.toMatchObject({
+      code: 'EXECUTOR_START',
+      message: expect.stringContaining('node*1 contains a *'),
+    });
   });
 
   test('a missing item file is reported as a local failure', async () => {

@@ -1,6 +1,7 @@
 // Goal: the forecast of a full disk follows the present rate, knows the quotas, and survives restarts.
 // Method: a model of a disk under a simulated clock, with a real file for the samples.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
@@ -10,6 +11,9 @@ import {
   growthFinding,
   watchDisk,
 } from '../../../../node/validator/operator/disk-forecast.ts';
+import { diskSpace } from '../../../../node/validator/operator/disk-space.ts';
+
+vi.mock('node:fs/promises', async (original) => ({ ...(await original<object>()), statfs: vi.fn() }));
 
 const hourMs = 3_600_000;
 const directory = temporaryFolder('disk-forecast');
@@ -36,6 +40,23 @@ test.each([
   const before = { atMs: 0, usedBytes: 0, blobs: 0, journal: 0 };
   const now = { ...before, ...grown, atMs: 24 * hourMs, freeBytes, quotas };
   expect(daysUntilFull(before, now)).toBe(days);
+});
+
+test.each([
+  ['shrinks without new blocks, as under snapshots of ZFS', 0, 50, 5],
+  ['was enlarged while it grew', 10, 1_000, 100],
+])('the days left on a disk that %s', (_, usedBytes, freeBytes, days) => {
+  const before = { atMs: 0, usedBytes: 0, freeBytes: 60, blobs: 0, journal: 0 };
+  const now = { ...before, usedBytes, freeBytes, atMs: 24 * hourMs, quotas };
+  expect(daysUntilFull(before, now)).toBe(days);
+});
+
+test('counts blocks in their own size, which on a shared folder is not the size of a transfer', async () => {
+  const blocks = { blocks: 1_000, bfree: 300, bavail: 200, bsize: 2 ** 20 };
+  vi.mocked(statfs).mockResolvedValueOnce({ ...blocks, frsize: 4_096 } as never);
+  expect(await diskSpace(directory)).toEqual({ usedBytes: 700 * 4_096, freeBytes: 200 * 4_096 });
+  vi.mocked(statfs).mockResolvedValueOnce(blocks as never);
+  expect((await diskSpace(directory)).freeBytes).toBe(200 * 2 ** 20);
 });
 
 /** A disk that always has 2,400 bytes free, so one byte an hour means 100 days. */

@@ -9,6 +9,7 @@
  * A thread can only succeed. Whatever it leaves, because its kernel declines, a file is gone or the thread
  * has died, the caller does on the main thread, which also decides whether a chunk is lost.
  */
+import { EventEmitter } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -23,6 +24,9 @@ import {
 } from '../../../../sandbox/trie/kernel.ts';
 import type { RoundReply, RoundRequest, SentTask, WorkerData } from './kernel-worker.ts';
 import type { Segments } from './segments.ts';
+
+/** The threads belong to the process, so each node that keeps a log listens here. */
+export const threadDeaths = new EventEmitter<{ died: [reason: string] }>().setMaxListeners(0);
 
 const script = new URL(`./kernel-worker${extname(import.meta.url)}`, import.meta.url);
 /** More would wait for the main thread, which stores what all of them stage. */
@@ -173,7 +177,9 @@ class KernelThread {
 
   #start(): Worker | null {
     if (performance.now() < this.#restartAtMs) return null;
-    const died = (): null => {
+    let failure: unknown;
+    const died = (cause: unknown): null => {
+      threadDeaths.emit('died', `${cause}`);
       this.#worker = null;
       this.#restartAtMs = performance.now() + restartMs;
       this.#reply?.(null);
@@ -184,11 +190,11 @@ class KernelThread {
       // The flags of an application that embeds a node may not suit this script.
       return new Worker(script, { workerData: this.#data, execArgv: [], resourceLimits })
         .on('message', (reply: RoundReply) => this.#reply!(reply))
-        .on('error', () => {})
-        .on('exit', died);
-    } catch {
+        .on('error', (error) => (failure = error))
+        .on('exit', (code) => died(failure ?? `it ended with code ${code}`));
+    } catch (error) {
       // The system or the permission model of Node.js has refused a thread.
-      return died();
+      return died(error);
     }
   }
 }

@@ -11,6 +11,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base
 import { type Chunks, placeOfStub } from '../../../../../node/sandbox/trie/chunks.ts';
 import { VersionDraft } from '../../../../../node/validator/tables/trie/draft.ts';
 import {
+  threadDeaths,
   threadPool,
   threadRowCountMin,
 } from '../../../../../node/validator/tables/trie/store/kernel-threads.ts';
@@ -153,6 +154,8 @@ test.each([false, true])('threads match the reference; some of them die: %s', as
   }));
   const stores = tables.map(({ versions }) => vi.spyOn(versions.kernel, 'storeStaged'));
   let deathCount = 0;
+  const reported = vi.fn();
+  threadDeaths.once('died', reported);
   onRound = (worker) => {
     // The end of the files moves while a thread works.
     tables[below(2)]!.segments.append(new Uint8Array(1 + below(100_000)));
@@ -176,6 +179,7 @@ test.each([false, true])('threads match the reference; some of them die: %s', as
     expect([isStored(), damaged.mock.calls]).toEqual([true, []]);
   for (const store of stores) expect(store).toHaveBeenCalled();
   expect(deathCount > 0).toBe(dies);
+  if (dies) expect(reported).toHaveBeenCalledWith('it ended with code 1');
 });
 
 test('a thread writes the bytes that the main thread would', async () => {
