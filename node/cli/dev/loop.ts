@@ -93,7 +93,7 @@ function variablesOf({ context, api, tables, table }: Loop): NodeJS.ProcessEnv {
 /** @param onUsable - Called whenever the table exists with its seed data. */
 async function installOnSave(loop: Loop, onUsable: () => void): Promise<void> {
   const { context, project } = loop;
-  for await (const _ of savedVersions(project.folder, [seedFile], context.signal)) {
+  for await (const _ of savedVersions(project.folder, seedFile, context.signal)) {
     await buildAndInstall(loop).catch((error: unknown) => printFailure(context, error));
     if (await isUsable(loop).catch(() => false)) onUsable();
   }

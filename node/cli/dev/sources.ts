@@ -2,8 +2,10 @@
  * Notices when a file of a program is saved. It polls, because file system events get lost when an editor
  * replaces a file, and on the shared folders of containers.
  */
+import { existsSync } from 'node:fs';
 import { realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { build } from 'esbuild';
 import { plainBundle } from '../../authoring/javascript/bundle.ts';
 import { isJavaScript } from '../../authoring/languages/languages.ts';
 import { openProject } from '../../authoring/project.ts';
@@ -39,9 +41,29 @@ export async function awaitChange(
 /** If the imports cannot be resolved, `problem` says why, and `files` is incomplete. */
 type Inputs = { readonly files: readonly string[]; readonly problem: string | null };
 
-async function inputsOf(folder: string, others: readonly string[]): Promise<Inputs> {
+/** A script that Node runs, and the files that it imports, without packages. */
+async function filesOfScript(folder: string, script: string): Promise<readonly string[]> {
+  if (!existsSync(join(folder, script))) return [];
+  const absWorkingDir = await realpath(folder);
+  const { metafile } = await build({
+    absWorkingDir,
+    entryPoints: [`./${script}`],
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+    write: false,
+    metafile: true,
+    logLevel: 'silent',
+  });
+  return Object.keys(metafile.inputs)
+    .sort()
+    .map((name) => resolve(absWorkingDir, name));
+}
+
+async function inputsOf(folder: string, script: string): Promise<Inputs> {
   const source = join(folder, 'source');
-  const files = others.map((name) => join(folder, name));
+  const files = [join(folder, script)];
   try {
     files.push(...(await sourceFiles(folder, source)).map(({ path }) => path));
     const { recipe } = await openProject(folder);
@@ -50,6 +72,7 @@ async function inputsOf(folder: string, others: readonly string[]): Promise<Inpu
       const imported = [...(await plainBundle(recipe)).bytesByFile.keys()].sort();
       files.push(...imported.map((name) => resolve(real, name)));
     }
+    files.push(...(await filesOfScript(folder, script)));
     return { files: [...new Set(files)], problem: null };
   } catch (error) {
     return { files, problem: `${error}` };
@@ -58,11 +81,11 @@ async function inputsOf(folder: string, others: readonly string[]): Promise<Inpu
 
 /**
  * Yields at once, and then after each save. All saves while the caller is busy count as one more.
- * @param others - Further files to watch, relative to the project.
+ * @param script - A script in the project's folder, which is watched together with its imports.
  */
 export async function* savedVersions(
   folder: string,
-  others: readonly string[],
+  script: string,
   signal: AbortSignal,
 ): AsyncGenerator<void> {
   let files: readonly string[] = [];
@@ -70,7 +93,7 @@ export async function* savedVersions(
     signal.throwIfAborted();
     // The state is taken before anything reads the files, so that no save can fall between the two.
     const state = await stateOf(files);
-    const inputs = await inputsOf(folder, others);
+    const inputs = await inputsOf(folder, script);
     if (inputs.files.join() !== files.join()) {
       ({ files } = inputs);
       continue;
@@ -79,7 +102,7 @@ export async function* savedVersions(
     // The fix of a broken import can be a file that is not known yet, such as a new package.
     const timeoutMs = inputs.problem === null ? Infinity : brokenPollMs;
     while (!(await awaitChange(files, state, signal, timeoutMs)))
-      if ((await inputsOf(folder, others)).problem !== inputs.problem) break;
+      if ((await inputsOf(folder, script)).problem !== inputs.problem) break;
     await wait(settleMs, signal);
   }
 }

@@ -1,7 +1,7 @@
 /** Runs a project's own TypeScript compiler after each save of a file that it checks. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { glob, realpath, stat } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { constants, setPriority } from 'node:os';
 import { isAbsolute, join, relative } from 'node:path';
@@ -14,13 +14,17 @@ import { awaitChange, stateOf } from './sources.ts';
 /** About one screen. */
 const shownLineCountMax = 30;
 const checkMsMax = 300_000;
+/** Milliseconds between two searches for new files, which cost more than a look at the known ones. */
+const searchMs = 1_000;
 const outputBytesMax = 16 * 2 ** 20;
 
 /** The compiler's errors, and the absolute paths of all files that it has read. */
 function compile(compiler: string, cwd: string, signal: AbortSignal): Promise<readonly string[]> {
   return new Promise((resolve) => {
     const words = [compiler, '--noEmit', '--pretty', 'false', '--listFiles'];
-    const options = { cwd, signal, timeout: checkMsMax, maxBuffer: outputBytesMax };
+    // TypeScript 7 names its files after PWD, which may lead through a link.
+    const env = { ...process.env, PWD: cwd };
+    const options = { cwd, env, signal, timeout: checkMsMax, maxBuffer: outputBytesMax };
     const { pid } = execFile(process.execPath, words, options, (error, stdout) => {
       const hasCrashed = error !== null && !stdout.includes('error TS');
       resolve(`${stdout}${hasCrashed ? error.message : ''}`.split(/\r?\n/).filter(Boolean));
@@ -39,9 +43,16 @@ async function isWrittenSince(files: readonly string[], timeMs: number): Promise
   return found.some((one) => one !== null && one.ctimeMs >= timeMs && one.ctimeMs <= Date.now());
 }
 
+/** A text that changes when a TypeScript file is added or removed. */
+async function listing(cwd: string): Promise<string> {
+  const names = glob('**/*.{ts,tsx,mts,cts}', { cwd, exclude: ['**/node_modules'] });
+  return (await Array.fromAsync(names).catch(() => [])).sort().join();
+}
+
 /** Prints the errors of each check, and that there are none only if the previous check had some. */
-export async function checkTypesOnSave(context: Context, folder: string): Promise<void> {
+export async function checkTypesOnSave(context: Context, project: string): Promise<void> {
   const { output, signal } = context;
+  const folder = await realpath(project);
   const config = join(folder, 'tsconfig.json');
   if (!existsSync(config)) return;
   const manifest = tryOrNull(() => createRequire(config).resolve('typescript/package.json'));
@@ -49,6 +60,7 @@ export async function checkTypesOnSave(context: Context, folder: string): Promis
     return output.warn('types are not checked, because the project has not installed typescript');
   for (let hadErrors = false; ; ) {
     const startedMs = Date.now();
+    const listed = await listing(folder);
     const lines = await compile(join(manifest, '../bin/tsc'), folder, signal);
     signal.throwIfAborted();
     const isOwn = (file: string): boolean => !/^\.\.|node_modules/.test(relative(folder, file));
@@ -65,6 +77,7 @@ export async function checkTypesOnSave(context: Context, folder: string): Promis
         ...(errors.length === 0 ? ['no type errors'] : []),
       ]);
     hadErrors = errors.length > 0;
-    await awaitChange(files, state, signal);
+    while (!(await awaitChange(files, state, signal, searchMs)))
+      if ((await listing(folder)) !== listed) break;
   }
 }

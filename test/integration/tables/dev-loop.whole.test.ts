@@ -1,6 +1,6 @@
 // Goal: `npm run dev` seeds its table once, installs every save, shows every call, and survives mistakes.
 // Method: run the script of the template `table`, edit its files, and read the loop's events and the table.
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { dev } from '../../../node/cli/network/dev.ts';
 import { tableCommands } from '../../../node/cli/table/table.ts';
@@ -28,7 +28,10 @@ function edit(name: string, from: string, to: string): void {
 }
 
 async function start(command = ''): Promise<void> {
-  loop = startLoop(env.PWD!, env, (script) => `${script} --api-port 0 ${command}`);
+  // A shell may reach the project through a link, as in /tmp on macOS.
+  const linked = `${env.PWD}-link`;
+  if (!existsSync(linked)) symlinkSync(env.PWD!, linked);
+  loop = startLoop(linked, { ...env, PWD: linked }, (script) => `${script} --api-port 0 ${command}`);
   ({ api } = await loop.next('ready'));
 }
 
@@ -43,7 +46,7 @@ beforeAll(async () => {
   // The library of a clone is source code, whose types take a long time to check.
   terminal.save(
     'tsconfig.json',
-    '{"files":["checked.ts"],"compilerOptions":{"types":[],"lib":["es5"]}}',
+    '{"include":["checked*.ts"],"compilerOptions":{"types":[],"lib":["es5"]}}',
   );
   terminal.save('checked.ts', 'export const count: number = 1;\n');
 });
@@ -58,9 +61,12 @@ test('a seed script that is killed or fails runs again on an empty table', async
   edit('seed.ts', "await shop.open({ name: 'jonas'", `${pause}\n$&`);
   await start();
   await until('the pause of the seed script', () => existsSync(at('paused')));
+  expect(await loop.next('waiting')).toMatchObject({ file: 'seed.ts' });
   await loop.stop('SIGKILL');
 
-  terminal.save('seed.ts', "\nthrow new Error('no rows today');");
+  terminal.save('fixtures.ts', 'export const isReady = false;');
+  const check = "import { isReady } from './fixtures.ts';\nif (!isReady) throw new Error('no rows today');";
+  terminal.save('seed.ts', `${check}\n${seed}`);
   await start(`--start 'sleep 600 & echo $! $ANWANSI_TABLE > started; wait'`);
   expect(await loop.next('failed')).toMatchObject({
     code: 'DEV_SEED_FAILED',
@@ -69,7 +75,7 @@ test('a seed script that is killed or fails runs again on an empty table', async
   expect(existsSync(at('started'))).toBe(false);
 
   // `open` refuses an account that exists, so this succeeds only on an empty table.
-  terminal.save('seed.ts', seed);
+  edit('fixtures.ts', 'false', 'true');
   await loop.next('installed');
   await loop.next('watching');
   expect((await run('table call shop deposits {"branch":"north"}')).out).toBe('{"cents":100}\n');
@@ -136,11 +142,13 @@ test('a save that would strand rows is refused, and a migration moves them', asy
   expect((await run('table get shop customers:jonas')).out).toContain('"cents":30');
 });
 
-test('a type error is shown, and so is its fix', async () => {
+test('a type error is shown, also in a new file, and so is its fix', async () => {
   edit('checked.ts', '1', "'one'");
   expect((await loop.next('types')).errors).toEqual([expect.stringMatching(/^checked\.ts\(1,/)]);
   edit('checked.ts', "'one'", '1');
   expect((await loop.next('types')).errors).toEqual([]);
+  terminal.save('checked-new.ts', 'export const name: string = 1;\n');
+  expect((await loop.next('types')).errors).toEqual([expect.stringMatching(/^checked-new\.ts/)]);
 });
 
 test('Ctrl+C stops the command of --start, and the next start keeps the rows', async () => {
