@@ -31,7 +31,7 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
   readonly onLowBalance?: ((warning: string) => void) | undefined;
   /**
    * Called once if a table should be converted, or a deployment's plan has a warning, and at most once an
-   * hour while the space for tables is running out. Default: `console.warn`.
+   * hour while the space for tables is running out. Also reports the charge for an expired order. Default: `console.warn`.
    */
   readonly onAdvice?: ((advice: string) => void) | undefined;
 };

@@ -6,6 +6,7 @@ which it cannot have ended, and is signed only in the ten minutes after that tim
 """
 
 import time
+import warnings
 
 from ..checker.orders import attempt_tag
 from ..checker.proofs import blob_cid
@@ -40,6 +41,13 @@ ADVANCING_CODES = RESENT_CODES | {
 
 def now_ms() -> int:
     return time.time_ns() // 10**6
+
+
+def _warn_about_expiry(tokens: int) -> None:
+    """A later attempt may succeed, and would hide that this one has cost far more than usual."""
+    if tokens > 0:
+        text = f"an order expired without effect, and paid {tokens} tokens for its declared fuel"
+        warnings.warn(f"{text}; see `anwansi explain JOB_OUT_OF_TIME`", stacklevel=2)
 
 
 class IdWrite:
@@ -79,6 +87,8 @@ class IdWrite:
             if code not in ADVANCING_CODES:
                 self.is_in_doubt = not blocks_own_transactions
                 break
+            if code == "TABLE_JOB_FAILED" and not order.is_repeated:
+                _warn_about_expiry(receipt.value.cost.work)
             own_count += not order.is_repeated
             may_resend = code in RESENT_CODES and own_count <= RESEND_COUNT_MAX
             if not (order.is_repeated or may_resend) or number == ATTEMPT_COUNT_MAX:

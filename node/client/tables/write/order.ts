@@ -157,7 +157,9 @@ export async function sendOrder(
     ticket: null,
   };
   try {
-    return await deliver(order, attempt);
+    const sent = await deliver(order, attempt);
+    if (sent !== null) adviseOfExpiry(session, sent);
+    return sent;
   } catch (error) {
     // The order can exist despite a refusal: the node may lie, or another call with its id has sent it.
     const mayExist = sharedTag !== undefined || order.ticket !== null;
@@ -167,6 +169,15 @@ export async function sendOrder(
     const latestMs = order.ticket?.latestMs ?? 0;
     return { proved, price: null, isRepeated: sharedTag !== undefined, latestMs };
   }
+}
+
+/** A later attempt may succeed, and would hide that this one has cost far more than usual. */
+export function adviseOfExpiry({ advise }: Pick<TableSession, 'advise'>, { proved, isRepeated }: SentOrder): void {
+  const { work } = proved.order.cost;
+  if (isRepeated || work === 0n || failureCodeOf(proved) !== 'TABLE_JOB_FAILED') return;
+  advise?.(
+    `an order expired without effect, and paid ${work} tokens for its declared fuel; see \`anwansi explain JOB_OUT_OF_TIME\``,
+  );
 }
 
 /** Asks the node only if no earlier answer shows that the network has large orders. */

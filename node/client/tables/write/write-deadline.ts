@@ -59,13 +59,16 @@ export function watchDeadline(
 export async function explainTimeout(node: Client, error: unknown): Promise<unknown> {
   const isLate = error instanceof DeadlinePassed;
   const hasGivenUp = error instanceof TableError && error.code.endsWith('_FATE_UNKNOWN');
-  if (!isLate && !hasGivenUp) return error;
+  const isRefused = error instanceof TableError && 'overloaded' in error;
+  if (!isLate && !hasGivenUp && !isRefused) return error;
   const status = await sharedStatus(node);
   const lacksQuorum = status !== null && status.heard.length < status.quorum;
   const quorumText = lacksQuorum
     ? `; the network is waiting for ${awaitedQuorum(status.heard.length, status.quorum, missingSeats(status))}`
     : '';
   if (!isLate) {
+    // The writer sees only that orders take long, which an outage causes too.
+    if (lacksQuorum) Reflect.deleteProperty(error, 'overloaded');
     error.message += quorumText;
     return error;
   }

@@ -198,12 +198,12 @@ export function startPack(writer: WriterState): boolean {
 }
 
 /** Whether a message is still to be sent. One that has waited for too long is refused here. */
-function isWanted({ overload, queue }: WriterState, message: QueuedMessage): boolean {
+function isWanted({ deps, overload, queue }: WriterState, message: QueuedMessage): boolean {
   if (message.isAbandoned) return false;
   if (!overload.refuses(message, queue.length * message.line.length)) return true;
   const reason = 'the table cannot run the write in time, so it was refused and had no effect';
   const error = Object.assign(new TableError('TABLE_WRITE_TIMEOUT', reason), { overloaded: true });
-  message.reject(asWriteError(error, false));
+  void deps.explain(error).then((explained) => message.reject(asWriteError(explained, false)));
   return false;
 }
 

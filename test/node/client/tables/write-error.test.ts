@@ -1,6 +1,10 @@
 // Goal: the error of a write says why its outcome is in doubt, without contradicting a receipt.
 // Method: errors with and without the receipt of a failed attempt.
 import { expect, test } from 'vitest';
+import { adviseOfExpiry, type SentOrder } from '../../../../node/client/tables/write/order.ts';
+import { explainTimeout } from '../../../../node/client/tables/write/write-deadline.ts';
+import type { Client } from '../../../../node/client/http/http.ts';
+import { status } from '../../../support/nodes/client-answers.ts';
 import { asWriteError } from '../../../../node/client/tables/write/write-error.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 
@@ -10,4 +14,28 @@ test.each([
 ])('a failure with %j says: %s', (detail, text) => {
   const error = asWriteError(new TableError('TABLE_JOB_FAILED', 'failed', detail), true);
   expect(error).toMatchObject({ mayBeApplied: true, message: expect.stringContaining(text) });
+});
+
+test.each([
+  ['TABLE_JOB_FAILED', 811n, false, [expect.stringContaining('paid 811 tokens')]],
+  ['TABLE_JOB_FAILED', 811n, true, []],
+  ['TABLE_JOB_FAILED', 0n, false, []],
+  ['TABLE_BUDGET', 811n, false, []],
+])('advice after %s, which cost %d, repeated: %s', (code, work, isRepeated, expected) => {
+  const record = { outcome: { kind: 'failed', failure: { code } } };
+  const sent = { proved: { record, order: { cost: { work } } }, isRepeated } as SentOrder;
+  const advice: string[] = [];
+  adviseOfExpiry({ advise: (text) => advice.push(text) }, sent);
+  expect(advice).toEqual(expected);
+});
+
+test.each([
+  [[0, 1, 2], true],
+  [[0, 1], false],
+])("a writer's refusal while the seats %j are heard is overload: %s", async (heard, isOverload) => {
+  const node = { status: async () => ({ ...status, seats: 4, quorum: 3, heard }) } as unknown as Client;
+  const error = Object.assign(new TableError('TABLE_WRITE_TIMEOUT', 'refused'), { overloaded: true });
+  expect(await explainTimeout(node, error)).toBe(error);
+  expect('overloaded' in error).toBe(isOverload);
+  expect(error.message.includes('the network is waiting for')).toBe(!isOverload);
 });
