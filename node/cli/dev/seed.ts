@@ -3,9 +3,9 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { printEvent } from './print.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
+import { printEvent } from './print.ts';
 
 export const seedFile = 'seed.ts';
 /** Longer than a usual script takes. */

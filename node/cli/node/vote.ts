@@ -5,8 +5,9 @@ import type { LimitChange } from '../../../protocol/account/limit-change.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import {
-  feeBounds, isWithinBounds,
+  feeBounds,
   issuableTokens,
+  isWithinBounds,
   type LimitChangeDetails,
   limitChangeDetails,
 } from '../../../protocol/ledger/epochs/limit-motions.ts';

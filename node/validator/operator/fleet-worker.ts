@@ -6,7 +6,6 @@ import { makeFolder } from '../../base/files.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../base/temporary.ts';
 import { allowedStores, type StoreAccess, storesSchema } from '../../object-store/allowed.ts';
 import { withStores } from '../../object-store/stores.ts';
-import { sandboxFailures } from './sandbox-failures.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import type { FleetLogin } from '../fleet/connection.ts';
 import { runWorker, type WorkerDeps } from '../fleet/worker.ts';
@@ -19,6 +18,7 @@ import { certificateFault } from './fleet-seat.ts';
 import { logHostFindings } from './host-checks.ts';
 import { lockFile } from './key-lock.ts';
 import { checkPrivate } from './keys.ts';
+import { sandboxFailures } from './sandbox-failures.ts';
 
 const textWithout = (fault: (text: string) => string | null) =>
   z.string().refine((text) => fault(text) === null, { error: ({ input }) => fault(`${input}`)! });
@@ -79,7 +79,11 @@ export async function startWorker(
     await makeFolder(scratch);
     const cache = await openBlobStore({ directory, quotaBytes: cacheBytes, isTemporary: true });
     await logHostFindings(options.log);
-    const pool = await createExecutor({ children: options.cores, readable: [directory, scratch], onFailure: sandboxFailures(options.log).report });
+    const pool = await createExecutor({
+      children: options.cores,
+      readable: [directory, scratch],
+      onFailure: sandboxFailures(options.log).report,
+    });
     const executor = wrap(withStores(pool, { stores, scratch }));
     await runWorker({ ...options, login, executor, cache, scratch }, signal).finally(async () => {
       await pool.close();

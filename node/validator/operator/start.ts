@@ -43,8 +43,6 @@ import type { Executor } from '../../base/interfaces.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { allowedStores } from '../../object-store/allowed.ts';
 import { withStores } from '../../object-store/stores.ts';
-import { type SandboxFailures, sandboxFailures } from './sandbox-failures.ts';
-import { threadDeaths } from '../tables/trie/store/kernel-threads.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import { epochOf } from '../api/epoch-view.ts';
 import { attestPlugin } from '../attest/attester.ts';
@@ -58,6 +56,7 @@ import type { Membership } from '../runtime/members.ts';
 import { blobDirectoryOf, startNode, tableReadableOf } from '../runtime/node.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { SnapshotHost } from '../runtime/snapshots/catch-up.ts';
+import { threadDeaths } from '../tables/trie/store/kernel-threads.ts';
 import { membershipOf, watchServedPeers } from './closed-network.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
@@ -70,6 +69,7 @@ import { type LiveSettings, type LiveSettingsDeps, watchSettings } from './live-
 import { type Log, networkLines, noticeLines, report } from './log.ts';
 import { beginRestore, mayHaveLostVotes } from './restore.ts';
 import { followReadiness } from './rules-readiness.ts';
+import { type SandboxFailures, sandboxFailures } from './sandbox-failures.ts';
 import { openSavedPeers } from './saved-peers.ts';
 import { keepTrustRenewed, readNodeTrust } from './trust-renewal.ts';
 

@@ -120,7 +120,9 @@ export async function startEmbedded(options: EmbeddedOptions): Promise<Embedded>
     const networks = options.inMemory ? memoryNetworks(genesis.seats.length) : hosts;
     const { sharesItems = false, faulty, fault } = options;
     const isTemporary = options.kept === undefined;
-    const roomBytes = sharesItems ? Math.floor(diskShare * (await freeBytes(root).catch(() => 0))) : 0;
+    const roomBytes = sharesItems
+      ? Math.floor(diskShare * (await freeBytes(root).catch(() => 0)))
+      : 0;
     const blobQuotaBytes = Math.max(defaultQuotaBytes, roomBytes);
     const faultOf = (seat: number) => (seat >= genesis.seats.length - faulty ? fault : null);
     const starts = directories.map((directory, seat) => {

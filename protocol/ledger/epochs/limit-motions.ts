@@ -107,7 +107,11 @@ export function feeBounds(genesis: Genesis): { readonly min: bigint; readonly ma
 }
 
 /** @see spec/protocol/motions.md G81 */
-export function isWithinBounds(change: LimitChange, limits: Pick<NetworkLimits, 'tableBytes' | 'issued' | 'leastFee'>, genesis: Genesis): boolean {
+export function isWithinBounds(
+  change: LimitChange,
+  limits: Pick<NetworkLimits, 'tableBytes' | 'issued' | 'leastFee'>,
+  genesis: Genesis,
+): boolean {
   switch (change.kind) {
     case 'space':
       return change.bytes > limits.tableBytes;

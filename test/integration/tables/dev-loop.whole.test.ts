@@ -31,7 +31,11 @@ async function start(command = ''): Promise<void> {
   // A shell may reach the project through a link, as in /tmp on macOS.
   const linked = `${env.PWD}-link`;
   if (!existsSync(linked)) symlinkSync(env.PWD!, linked);
-  loop = startLoop(linked, { ...env, PWD: linked }, (script) => `${script} --api-port 0 ${command}`);
+  loop = startLoop(
+    linked,
+    { ...env, PWD: linked },
+    (script) => `${script} --api-port 0 ${command}`,
+  );
   ({ api } = await loop.next('ready'));
 }
 
@@ -65,7 +69,8 @@ test('a seed script that is killed or fails runs again on an empty table', async
   await loop.stop('SIGKILL');
 
   terminal.save('fixtures.ts', 'export const isReady = false;');
-  const check = "import { isReady } from './fixtures.ts';\nif (!isReady) throw new Error('no rows today');";
+  const check =
+    "import { isReady } from './fixtures.ts';\nif (!isReady) throw new Error('no rows today');";
   terminal.save('seed.ts', `${check}\n${seed}`);
   await start(`--start 'sleep 600 & echo $! $ANWANSI_TABLE > started; wait'`);
   expect(await loop.next('failed')).toMatchObject({

@@ -172,7 +172,10 @@ export async function sendOrder(
 }
 
 /** A later attempt may succeed, and would hide that this one has cost far more than usual. */
-export function adviseOfExpiry({ advise }: Pick<TableSession, 'advise'>, { proved, isRepeated }: SentOrder): void {
+export function adviseOfExpiry(
+  { advise }: Pick<TableSession, 'advise'>,
+  { proved, isRepeated }: SentOrder,
+): void {
   const { work } = proved.order.cost;
   if (isRepeated || work === 0n || failureCodeOf(proved) !== 'TABLE_JOB_FAILED') return;
   advise?.(

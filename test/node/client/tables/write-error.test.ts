@@ -1,12 +1,12 @@
 // Goal: the error of a write says why its outcome is in doubt, without contradicting a receipt.
 // Method: errors with and without the receipt of a failed attempt.
 import { expect, test } from 'vitest';
+import type { Client } from '../../../../node/client/http/http.ts';
 import { adviseOfExpiry, type SentOrder } from '../../../../node/client/tables/write/order.ts';
 import { explainTimeout } from '../../../../node/client/tables/write/write-deadline.ts';
-import type { Client } from '../../../../node/client/http/http.ts';
-import { status } from '../../../support/nodes/client-answers.ts';
 import { asWriteError } from '../../../../node/client/tables/write/write-error.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
+import { status } from '../../../support/nodes/client-answers.ts';
 
 test.each([
   [{}, 'failed; there is no proof'],
@@ -33,8 +33,12 @@ test.each([
   [[0, 1, 2], true],
   [[0, 1], false],
 ])("a writer's refusal while the seats %j are heard is overload: %s", async (heard, isOverload) => {
-  const node = { status: async () => ({ ...status, seats: 4, quorum: 3, heard }) } as unknown as Client;
-  const error = Object.assign(new TableError('TABLE_WRITE_TIMEOUT', 'refused'), { overloaded: true });
+  const node = {
+    status: async () => ({ ...status, seats: 4, quorum: 3, heard }),
+  } as unknown as Client;
+  const error = Object.assign(new TableError('TABLE_WRITE_TIMEOUT', 'refused'), {
+    overloaded: true,
+  });
   expect(await explainTimeout(node, error)).toBe(error);
   expect('overloaded' in error).toBe(isOverload);
   expect(error.message.includes('the network is waiting for')).toBe(!isOverload);

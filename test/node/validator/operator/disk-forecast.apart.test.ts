@@ -13,7 +13,10 @@ import {
 } from '../../../../node/validator/operator/disk-forecast.ts';
 import { diskSpace } from '../../../../node/validator/operator/disk-space.ts';
 
-vi.mock('node:fs/promises', async (original) => ({ ...(await original<object>()), statfs: vi.fn() }));
+vi.mock('node:fs/promises', async (original) => ({
+  ...(await original<object>()),
+  statfs: vi.fn(),
+}));
 
 const hourMs = 3_600_000;
 const directory = temporaryFolder('disk-forecast');
