@@ -1,5 +1,6 @@
 /** The options of the command `attest`. */
 import { accountOptions } from '../connection/account-options.ts';
+import { otherRowsOption } from '../frame/proof-file.ts';
 
 export const attestOptions = {
   abi: {
@@ -17,6 +18,7 @@ export const attestOptions = {
     placeholder: 'SHARE',
     describe: 'Share of colluding validators to tolerate. Default: that of the job or table.',
   },
+  allowOtherRows: otherRowsOption,
   input: {
     kind: 'inputs',
     placeholder: 'PATH',

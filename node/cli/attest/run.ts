@@ -66,6 +66,7 @@ export async function runAttest(values: AttestValues, context: Context): Promise
     fields,
     epoch,
     signal,
+    allowOtherRows: values.allowOtherRows,
     adversary: adversary === undefined ? undefined : adversaryWord(adversary, 0, context),
   };
   const made = await askNode(values, context, async (node) => {

@@ -9,6 +9,11 @@ export const proofOption = {
   describe: 'Output file for the proof. An existing file is kept as FILE.previous.',
 } as const;
 
+export const otherRowsOption = {
+  kind: 'flag',
+  describe: 'Save the file although it has other rows in plain text, as in table format 1.',
+} as const;
+
 /** Keeps the file that it replaces, because a proof of an earlier state cannot be requested again. */
 export async function saveProof(path: string, proof: Uint8Array, output: Output): Promise<void> {
   const found = await stat(path).catch(() => null);

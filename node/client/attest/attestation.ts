@@ -49,7 +49,7 @@ import {
 } from '../../verifier/attest/statement.ts';
 import { fileKindOf } from '../../verifier/kinds.ts';
 import type { AccountKeys } from '../accounts/signer.ts';
-import { otherRowsWarnings } from '../tables/text.ts';
+import { checkNoOtherRows } from '../tables/read/other-rows.ts';
 import { collectSignatures, validSignatures } from './collect.ts';
 import { itemLists } from './item-lists.ts';
 import { fetchLists, listWarnings, type SignersOptions } from './signers.ts';
@@ -61,6 +61,8 @@ export type AttestTerms = SignersOptions & {
   readonly fields?: string | readonly string[] | undefined;
   /** The account that asks. Default: a public account of development networks. */
   readonly keys?: AccountKeys | undefined;
+  /** Accepts that the file has other rows in plain text, as the proof of a row in table format 1 does. */
+  readonly allowOtherRows?: boolean | undefined;
 };
 
 /** A signed result, in the forms that contracts and other services take. */
@@ -122,8 +124,10 @@ export async function makeAttestation(
     subject,
     await loadTreeBuilder(),
   );
-  if (derived.row !== undefined)
+  if (derived.row !== undefined) {
+    if (terms.allowOtherRows !== true) checkNoOtherRows(subject.proof, 1);
     checkControl(derived.row, await latestHead(terms, derived.row.table, trust));
+  }
   const unsigned = {
     magic: attestationMagic,
     version: attestationVersionOf(subject),
@@ -140,14 +144,6 @@ export async function makeAttestation(
   const warnings = [
     ...(hasCopies ? report.warnings : []),
     ...listWarnings(lists, terms.epoch, genesis),
-    ...(derived.row === undefined
-      ? []
-      : otherRowsWarnings(
-          'the attestation file',
-          subject.proof,
-          1,
-          'Its DSSE envelope and the arguments for the contract do not.',
-        )),
   ];
   return { ...presented({ ...unsigned, signatures }, trust.network, derived), warnings };
 }

@@ -28,6 +28,7 @@ export async function attest(file: FileBytes, options: AttestOptions): Promise<A
     fields,
     keys,
     epoch,
+    allowOtherRows,
     adversary: share,
     input,
     table,
@@ -43,7 +44,7 @@ export async function attest(file: FileBytes, options: AttestOptions): Promise<A
   const { makeAttestation } = await import('./attestation.ts');
   return makeAttestation(
     await bytesOf(file, null),
-    { node, abi, fields, keys, epoch, adversary, signal },
+    { node, abi, fields, keys, epoch, adversary, allowOtherRows, signal },
     (proof, trust) => verify(proof, { trust, input, table, rows, executor, signal }),
   );
 }

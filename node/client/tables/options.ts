@@ -34,6 +34,8 @@ export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {
    * hour while the space for tables is running out. Also reports the charge for an expired order. Default: `console.warn`.
    */
   readonly onAdvice?: ((advice: string) => void) | undefined;
+  /** Allows using the `proof` of a read although it has other rows in plain text, as in table format 1. */
+  readonly allowOtherRows?: boolean | undefined;
 };
 
 /** The settings of a table, such as its program and its writers. */
@@ -68,6 +70,7 @@ const opening: OptionNames<TablesOptions> = {
   patience: true,
   onLowBalance: true,
   onAdvice: true,
+  allowOtherRows: true,
 };
 const deadline: OptionNames<WriteDeadline> = { timeoutMs: true, signal: true };
 const applying: OptionNames<TransitionOptions & { messages: unknown }> = {

@@ -65,6 +65,7 @@ export interface TableSession
   readonly onLowBalance?: ((warning: string) => void) | undefined;
   /** Passes on each text only once. */
   readonly advise?: (advice: string) => void;
+  readonly allowOtherRows?: boolean | undefined;
   readonly warnOfSpace?: SpaceWarner;
   /** Set if `signal` belongs to one call. Work that calls share must not end with that call. */
   readonly parent?: TableSession | undefined;

@@ -63,10 +63,19 @@ test('a separator makes a table of format 2, which its status shows', async () =
 test('a row proof of a new table shows no other row, unlike one of format 1', async () => {
   writeFileSync(join(directory, 'two.csv'), 'id,cents\nama,5\nneighbor,6\n');
   const from = '--program none --from two.csv --key id';
+  const allowing = await openTables({ node, allowOtherRows: true });
   const showsNeighbor = async (name: string) =>
-    Buffer.from((await tables.get(name, 'ama')).proof).includes('neighbor');
+    Buffer.from((await allowing.get(name, 'ama')).proof).includes('neighbor');
   await expectLines([`table create two ${from} --table-format 1`, 0, /2 rows in 1 page/]);
   expect(await showsNeighbor('two')).toBe(true);
+  for (const read of [
+    await tables.get('two', 'ama'),
+    await tables.getMany('two', ['ama', 'ama']),
+  ]) {
+    expect(() => read.proof).toThrow('also contains 1 other row');
+    expect({ ...read }).not.toHaveProperty('proof');
+  }
+  expect((await tables.getMany('two', ['ama', 'neighbor'])).proof).toBeInstanceOf(Uint8Array);
   await tables.delete('two');
   await expectLines([`table create two ${from}`, 0, /2 rows\n/]);
   expect(await showsNeighbor('two')).toBe(false);

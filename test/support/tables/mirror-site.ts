@@ -18,7 +18,7 @@ export async function startMirrorSite(directory: string) {
       url: network.url,
       fetch: (url, init) => lie?.(url, (other) => fetch(other, init)) ?? fetch(url, init),
     });
-  const tables = await openTables({ node: client() });
+  const tables = await openTables({ node: client(), allowOtherRows: true });
   const mirror = async (
     name: string,
     file: string,
