@@ -164,7 +164,7 @@ async function vote(session: SeatState, values: MotionValues): Promise<void> {
       `The next motion has the number ${before.motions.next}: ${voteCommand(before.motions.next, details)}`,
     );
 
-  // A node's refusal is no proof, so only a vote that is never sent is known to have no effect.
+  // A node's refusal is not a proof, so only a vote that is never sent is known to have no effect.
   const limits = { ...before, issued: BigInt(before.issued), leastFee: BigInt(before.leastFee) };
   if (number === before.motions.next && !isWithinBounds(change, limits, genesis))
     throw catalogued('MOTION_BOUNDS', boundsText(change, before, genesis));

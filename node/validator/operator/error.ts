@@ -30,6 +30,8 @@ const messages = {
   },
   KEY_NOT_SEATED: (detail: { publicKey: string; network: string }) =>
     `the key ${detail.publicKey} holds no seat in network ${detail.network}`,
+  NODE_UNCLEAN_STOP: (detail: { file: string }) =>
+    `this computer has restarted without stopping the node, so macOS may have lost its latest votes; run \`anwansi node restore\`, or if the power did not fail, delete ${detail.file}`,
   SEAT_OFFER_UNUSABLE: (detail: { file: string; reason: string }) =>
     `${detail.file} is not a usable offer: ${detail.reason}`,
   NETWORK_RULES_FIXED: (detail: { version: number }) =>

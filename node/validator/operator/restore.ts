@@ -1,7 +1,8 @@
 /** Restores a validator whose database was lost, damaged or copied back from a backup. */
 
 import { existsSync } from 'node:fs';
-import { readFile, rename } from 'node:fs/promises';
+import { readFile, rename, stat } from 'node:fs/promises';
+import { uptime } from 'node:os';
 import { mark } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import type { Fence } from '../../../protocol/replica/fence.ts';
@@ -19,6 +20,7 @@ import { fenceChange } from '../storage/chain/fence.ts';
 import { readKept } from '../storage/chain/recovery.ts';
 import { StorageError } from '../storage/error.ts';
 import { openLevelStore } from '../storage/level.ts';
+import { OperatorError } from './error.ts';
 import type { Log } from './log.ts';
 import { isNewNetwork } from './new-network.ts';
 
@@ -66,6 +68,18 @@ export async function mayHaveLostVotes(
   } finally {
     await store.close();
   }
+}
+
+/**
+ * On macOS, LevelDB does not flush the drive's cache. A restore does not begin by itself, because after a
+ * power failure of all validators, none would have a chain to restore from.
+ * @throws OperatorError NODE_UNCLEAN_STOP if the node was running when the computer went down
+ */
+export async function checkCleanStop(pidFile: string, platform = process.platform): Promise<void> {
+  if (platform !== 'darwin') return;
+  const left = await stat(pidFile).catch(() => null);
+  if (left !== null && left.mtimeMs < Date.now() - 1_000 * uptime())
+    throw new OperatorError({ code: 'NODE_UNCLEAN_STOP', file: pidFile });
 }
 
 /**

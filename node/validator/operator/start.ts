@@ -34,7 +34,7 @@ import { concatBytes, hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { isDevGenesis, isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { withTimeout } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
@@ -67,7 +67,7 @@ import { lockKey } from './key-lock.ts';
 import { readKey } from './keys.ts';
 import { type LiveSettings, type LiveSettingsDeps, watchSettings } from './live-settings.ts';
 import { type Log, networkLines, noticeLines, report } from './log.ts';
-import { beginRestore, mayHaveLostVotes } from './restore.ts';
+import { beginRestore, checkCleanStop, mayHaveLostVotes } from './restore.ts';
 import { followReadiness } from './rules-readiness.ts';
 import { type SandboxFailures, sandboxFailures } from './sandbox-failures.ts';
 import { openSavedPeers } from './saved-peers.ts';
@@ -168,6 +168,7 @@ async function startWith(options: ValidatorOptions, opened: OpenResources): Prom
   const restoringKey =
     key && (await mayHaveLostVotes(paths, genesis.network, key, log)) ? key : null;
   const holder = restoringKey === null ? locked : observer;
+  if (holder.keys !== null && !isDevGenesis(genesis.genesis)) await checkCleanStop(paths.pid);
   const privateKeySeed = await readKey(paths, paths.peerKey);
   const blobs = blobDirectoryOf(paths.data);
   for (const folder of [paths.data, blobs, paths.scratch]) await makeFolder(folder);
