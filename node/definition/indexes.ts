@@ -6,7 +6,7 @@
  */
 import { demand } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
-import { withMigrations } from './migrations.ts';
+import { type MigratedValues, withMigrations } from './migrations.ts';
 import { type IncomingMoves, movesInto } from './moves.ts';
 import type { SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
@@ -45,6 +45,7 @@ export type CollectionRules = {
   readonly patterns: SchemaPatterns;
   /** A stored row after its migrations, without defaults. `applied` gets their numbers. */
   readonly upgrade: (key: string, stored: unknown, applied?: number[]) => unknown;
+  readonly isOld: MigratedValues['isOld'];
   readonly unknownField: StoredValues['unknownField'];
   readonly sortedCopy: StoredValues['sortedCopy'];
   /** What an operation sees of a stored row. Refuses the call if the row does not have its type. */
@@ -103,10 +104,10 @@ export function collectionRules(
   const plain = storedValues(schema, name, values);
   const idAt = (key: string): RowId => ids.idOf(ids.textOfKey(key)!);
   const migrated = withMigrations(plain, data, name, idAt);
-  const { patterns, read, write, upgrade, upgradeOrKeep, unknownField } = migrated;
+  const { patterns, read, write, upgrade, upgradeOrKeep, isOld, unknownField } = migrated;
   const isMigrated = read !== plain.read;
-  const mayBeOld = (stored: unknown): boolean =>
-    stored !== null && !values.matches(stored, patterns.typed);
+  const mayBeOld = (id: string, stored: unknown): boolean =>
+    stored !== null && (!values.matches(stored, patterns.typed) || !!isOld?.(stored, ids.idOf(id)));
   const invalid = (text: string): never => refuse('invalid-row', text);
   const makers = names.map((index) =>
     entryMaker(
@@ -124,13 +125,15 @@ export function collectionRules(
     moves: movesInto(data, name, refuse),
     patterns,
     upgrade: (key, stored, applied) => upgrade(stored, key, invalid, applied),
+    isOld,
     unknownField,
     sortedCopy: plain.sortedCopy,
     read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
     entriesFor: (id, stored) => {
-      const row = isMigrated && mayBeOld(stored) ? upgrade(stored, ids.keyOf(id), invalid) : stored;
+      const row =
+        isMigrated && mayBeOld(id, stored) ? upgrade(stored, ids.keyOf(id), invalid) : stored;
       const keys = [];
       try {
         for (let at = 0; at < makers.length; at++) keys[at] = makers[at]!(id, row);
@@ -140,7 +143,8 @@ export function collectionRules(
       return keys;
     },
     storedEntries: (id, stored) => {
-      const row = isMigrated && mayBeOld(stored) ? upgradeOrKeep(stored, ids.keyOf(id)) : stored;
+      const row =
+        isMigrated && mayBeOld(id, stored) ? upgradeOrKeep(stored, ids.keyOf(id)) : stored;
       const keys = [];
       for (let at = 0; at < makers.length; at++)
         try {

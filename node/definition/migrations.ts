@@ -6,7 +6,7 @@
  * `repair.ts` stores what reads already show.
  */
 import { checkFields, demand, isRecord } from './checks.ts';
-import { patternKinds, type SchemaPatterns, type ValuePattern } from './patterns.ts';
+import { noPatterns, patternKinds, type SchemaPatterns, type ValuePattern } from './patterns.ts';
 import { partsOf } from './schema-types.ts';
 import { type StoredValues, sorted } from './stored.ts';
 import type { CollectionMove, DataDeclaration, Migration, OldRow, RowMigration } from './types.ts';
@@ -27,6 +27,8 @@ export type MigratedValues = StoredValues & {
   readonly upgrade: (stored: unknown, key: string, refuse: Refusing, applied?: number[]) => unknown;
   /** Never fails, so that a row that cannot be migrated can still be replaced. */
   readonly upgradeOrKeep: (stored: unknown, key: string) => unknown;
+  /** Whether a `when` takes a row for old, or fails on it. `patterns` cannot tell. Null without any `when`. */
+  readonly isOld: ((row: unknown, id: unknown) => boolean) | null;
 };
 
 const isMove = (migration: Migration): migration is CollectionMove => 'from' in migration;
@@ -172,23 +174,35 @@ function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
   };
 }
 
-/** A row that matches these needs no migration, so it takes the runtime's shortcuts as if none were declared. */
+/** A row that matches these needs no `rename`, `remove` or `fill`, so it can take the runtime's shortcuts. */
 function currentPatterns(
   { typed, exact }: SchemaPatterns,
   changes: readonly RowMigration[],
 ): SchemaPatterns {
-  // Only `when` itself can tell whether it takes a row for old.
-  if (typed?.[0] !== patternKinds.object || changes.some((change) => 'run' in change))
-    return { typed: null, exact: null };
+  if (typed?.[0] !== patternKinds.object)
+    return changes.every((change) => 'run' in change) ? { typed, exact } : noPatterns;
   // A pattern rejects the former fields already, because the schema lacks them.
   const fields = { ...(typed[4] as Record<string, ValuePattern>) };
   for (const name of changes.flatMap(filledFields)) {
-    if (!Object.hasOwn(fields, name)) return { typed: null, exact: null };
+    if (!Object.hasOwn(fields, name)) return noPatterns;
     const [kind, , ...rest] = fields[name]!;
     fields[name] = [kind, false, ...rest];
   }
   const current: ValuePattern = [patternKinds.object, false, 0, 0, fields];
   return { typed: current, exact: exact && current };
+}
+
+function oldRowCheck(changes: readonly RowMigration[]): MigratedValues['isOld'] {
+  const tests = changes.flatMap((change) => ('run' in change ? change.when : []));
+  if (tests.length === 0) return null;
+  return (row, id) => {
+    try {
+      for (let at = 0; at < tests.length; at++) if (tests[at]!(row, id)) return true;
+      return false;
+    } catch {
+      return true;
+    }
+  };
 }
 
 const unchanged = (stored: unknown): unknown => stored;
@@ -211,7 +225,8 @@ export function withMigrations(
   const steps = migrations.flatMap((one, number): RowStep[] =>
     isMove(one) || one.over !== over ? [] : [{ ...stepOf(one), number }],
   );
-  if (steps.length === 0) return { ...values, upgrade: unchanged, upgradeOrKeep: unchanged };
+  if (steps.length === 0)
+    return { ...values, upgrade: unchanged, upgradeOrKeep: unchanged, isOld: null };
   const nameOf = ({ number }: RowStep): string => `"${migrationText(migrations[number]!)}"`;
   const { sortedCopy } = values;
   const resultOf = (
@@ -255,6 +270,7 @@ export function withMigrations(
   return {
     ...values,
     patterns: currentPatterns(values.patterns, changesOver(migrations, over)),
+    isOld: oldRowCheck(changesOver(migrations, over)),
     upgrade,
     upgradeOrKeep,
     read: (stored, key, refuse) => values.read(upgrade(stored, key, refuse), key, refuse),

@@ -272,7 +272,7 @@ function knownPattern(
   return walk.known.get(schema)!;
 }
 
-const noPatterns: SchemaPatterns = { typed: null, exact: null };
+export const noPatterns: SchemaPatterns = { typed: null, exact: null };
 const translated = new WeakMap<StandardSchema, SchemaPatterns>();
 
 export function patternsOf(schema: StandardSchema | undefined): SchemaPatterns {

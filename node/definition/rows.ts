@@ -5,7 +5,7 @@ import { type CollectionRules, collectionRules } from './indexes.ts';
 import { fitsBytes, isStorable, rowKey, settingsKey } from './keys.ts';
 import { listRows, type RowRead } from './list.ts';
 import { type MigratedValues, withMigrations } from './migrations.ts';
-import type { SchemaPatterns } from './patterns.ts';
+import { noPatterns, type SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
 import type { RunningCall } from './runtime.ts';
 import { type StoredValues, storedValues, type ValueFunctions } from './stored.ts';
@@ -37,7 +37,7 @@ function takingIds<Rest, Result>(
 
 /** The runtime's shortcuts do not know ids with parts. */
 function shortcutsOf({ idParts, rules }: OpenedCollection): SchemaPatterns {
-  return idParts === undefined ? rules.patterns : { typed: null, exact: null };
+  return idParts === undefined ? rules.patterns : noPatterns;
 }
 
 /** The row with a key, even if it has yet to move there. */
@@ -51,11 +51,12 @@ function rowReader(call: RunningCall, opened: OpenedCollection): (id: string) =>
   const { name, rules, isMoving } = opened;
   const { readRow } = call.runtime;
   const { typed } = shortcutsOf(opened);
+  const { isOld } = rules;
   const prefix = rowKey(name, '');
   return (id) => {
     const isPlain = typed !== null && typeof id === 'string' && !isMoving?.();
     const row = isPlain ? readRow(prefix + id, typed) : undefined;
-    if (row !== undefined) return row;
+    if (row === null || (row !== undefined && !isOld?.(row, id))) return row;
     const key = rules.ids.keyOf(id);
     return rules.read(key, storedRow(call, opened, key));
   };
@@ -104,7 +105,7 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
   const { name, rules, isMoving } = opened;
   const { refuse } = call;
   const { readRow, lineOf, setLine, copy } = call.runtime;
-  const { hasIndexes } = rules;
+  const { hasIndexes, isOld, sortedCopy } = rules;
   const { keyOf } = rules.ids;
   const { exact } = shortcutsOf(opened);
   const get = rowReader(call, opened);
@@ -130,7 +131,8 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
   const write = (id: string, given: unknown): unknown => {
     const plainKey = exact !== null && typeof id === 'string' ? prefix + id : null;
     const line = plainKey === null ? undefined : lineOf(plainKey, exact!, given);
-    if (line !== undefined) return store(id, plainKey!, given, line);
+    if (line !== undefined && !isOld?.(sortedCopy(given), id))
+      return store(id, plainKey!, given, line);
     return parseAndStore(id, keyOf(id), given);
   };
   const parseAndStore = (id: string, key: string, given: unknown): unknown => {

@@ -324,6 +324,16 @@ test('no operation can write a row that a migration would change again', async (
   await expect(table.patch(['accounts', 'a/1%', { euros: 1 }])).rejects.toThrow('for an old one');
 });
 
+test('`when` also sees the rows that have the shape of the schema', async () => {
+  const scene = await filled();
+  const when = (row: Untyped) => row.town === 'town1';
+  const migrations = [{ over: 'accounts', when, run: (row: Untyped) => ({ ...row, town: 'x' }) }];
+  const table = await scene.install(define({ rows: { accounts: collection(Old) }, migrations }));
+  expect((await table.read(['accounts', 'get', 'a/1%'])).value.town).toBe('x');
+  await table.write(['accounts', 'set', 'b', { euros: 1, town: 'town0' }]);
+  await expect(table.patch(['accounts', 'b', { town: 'town1' }])).rejects.toThrow('for an old one');
+});
+
 test('while a move is pending, nothing that needs all rows can run', async () => {
   const scene = await filled();
   const table = await scene.install(moved);

@@ -204,6 +204,7 @@ test('finished migrations add almost no fuel, and old rows are still migrated', 
     ),
     ['shaped:old', { town: 'y', cents: 0 }],
     ['shaped:unfilled', { city: 'y', cents: 0 }],
+    ['tested:old', { city: 'y', cents: -5, level: 7 }],
   ]);
   const table = await memoryTable(await buildDefinition('migrated.ts'), rows);
   const raise = async (name: string, own = ids) =>
@@ -211,8 +212,11 @@ test('finished migrations add almost no fuel, and old rows are still migrated', 
   const plain = shareOf(await raise('plain'));
   for (const name of ['moved', 'shaped'])
     expect(shareOf(await raise(name)) / plain, name).toBeLessThan(1.1);
-  for (const id of ['old', 'unfilled'])
-    expect((await raise('shaped', [id])).outcome).toEqual([
+  expect(shareOf(await raise('tested')) / plain).toBeLessThan(1.4);
+  for (const [name, id] of ['shaped:old', 'shaped:unfilled', 'tested:old'].map((key) =>
+    key.split(':'),
+  ))
+    expect((await raise(name!, [id!])).outcome).toEqual([
       'done',
       { reply: { city: 'y', cents: 1, level: 7 } },
     ]);
