@@ -23,8 +23,9 @@ async function probeCaller(
   if (key === undefined) return probed;
   const line = { key, message: { id: probeId, createdMs: version.timeMs } };
   const suppose = (read: RowRead): string[] | undefined => {
-    const isId = typeof read === 'string' && read.startsWith(callerKey(''));
-    if (isId) probed.caller = read.slice(callerKey('').length, -`/${probeId}`.length);
+    const [start = '', id] = typeof read === 'string' ? read.split('/') : [];
+    const isId = start.startsWith(callerKey('')) && id === probeId;
+    if (isId) probed.caller = start.slice(callerKey('').length);
     else probed.readsRows = true;
     // The id seems to be in use, so the call is refused before its operation runs.
     return isId ? [JSON.stringify([read, {}])] : undefined;
@@ -39,7 +40,8 @@ async function probeCaller(
 
 export async function callerDangers(change: ProgramChange): Promise<string[]> {
   const { version, installed, next, survey } = change;
-  const [before, after] = [installed.outline.rules, next.outline.rules];
+  const { rules: before } = installed.outline;
+  const { rules: after } = next.outline;
   const acceptedFromMs = (lifetimeMs = Infinity): number => version.timeMs - lifetimeMs;
   const { callers, writers: mentioned } = survey.census;
   const live = new Map([...callers].filter(([, ms]) => ms >= acceptedFromMs(after?.idLifetimeMs)));

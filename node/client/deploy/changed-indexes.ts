@@ -100,7 +100,8 @@ async function probedIndexes(change: ProgramChange, name: string): Promise<strin
 function keptIndexes({ installed, next, survey }: ProgramChange): string[] {
   return Object.keys(next.outline.indexSources ?? {}).filter((subject) => {
     const [name, index] = subject.split('.') as [string, string];
-    const [before, after] = [installed, next].map(({ outline }) => outline.rules?.indexes[subject]);
+    const before = installed.outline.rules?.indexes[subject];
+    const after = next.outline.rules?.indexes[subject];
     const hasOtherKind = before && after && before.kind !== after.kind;
     const isShared = installed.outline.indexes[name]?.includes(index);
     return isShared && !hasOtherKind && !survey.incomplete.has(subject);
@@ -129,9 +130,8 @@ export async function indexDangers(
     for (const index of await probedIndexes(change, name)) changed.add(index);
   // Probes can miss a change, and a repeated value cannot be repaired, so the text of a unique index counts too.
   const isEdited = (index: string): boolean => {
-    const [before, after] = [change.installed, change.next].map(
-      ({ outline }) => outline.rules?.indexes[index],
-    );
+    const before = change.installed.outline.rules?.indexes[index];
+    const after = change.next.outline.rules?.indexes[index];
     return before?.kind.startsWith('unique') === true && before.code !== (after ?? before).code;
   };
   return kept

@@ -1,7 +1,7 @@
 /** Says what a deployment will do, and why it would be refused. */
 import { counted, plainText } from '../../base/text.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
-import { mapValues } from '../../definition/shapes.ts';
+import { mapValues, type ValueShape } from '../../definition/shapes.ts';
 import { sortedText } from '../../definition/stored.ts';
 import type { Danger, RowSurvey } from './survey.ts';
 
@@ -144,6 +144,36 @@ function idDangers(before: DefinitionOutline, after: DefinitionOutline, survey: 
   });
 }
 
+/** The path of a field that an object loses while it gains an optional one, as in a renaming. */
+function replacedField(old: ValueShape, next: ValueShape | undefined): string[] | null {
+  if (old.type === 'array' && next?.type === 'array') return replacedField(old.item, next.item);
+  if (old.type === 'object' && next?.type === 'object') {
+    const [oldNames, names] = [Object.keys(old.fields), Object.keys(next.fields)];
+    const [lost] = lacking(oldNames, names);
+    const added = lacking(names, oldNames).map((name) => next.fields[name]!);
+    // An old input that lacks a required field is refused.
+    if (lost && added.length > 0 && added.every(({ optional }) => optional)) return [lost];
+  }
+  const partsOf = (shape?: ValueShape): Readonly<Record<string, ValueShape>> => {
+    const { fields, items, options } = Object(shape);
+    return fields ?? items ?? options ?? {};
+  };
+  for (const [name, part] of Object.entries(partsOf(old))) {
+    const path = replacedField(part, partsOf(next)[name]);
+    if (path !== null) return old.type === 'union' ? path : [name, ...path];
+  }
+  return null;
+}
+
+/** A schema drops the fields that it does not know, so an old client's call would succeed without its value. */
+function inputDangers(before: DefinitionOutline, after: DefinitionOutline): string[] {
+  return Object.entries(before.shapes?.inputs ?? {}).flatMap(([name, shape]) => {
+    const path = replacedField(shape, after.shapes?.inputs[name]);
+    if (path === null) return [];
+    return `the input of ${name} replaces ${path.join('.')} with an optional field, so the value of an old client would be ignored; accept both fields until your clients are updated, or rename the operation`;
+  });
+}
+
 /** @param isInstalled - Whether the table already has the program of `after`. */
 export function planOf(
   before: DefinitionOutline,
@@ -181,6 +211,7 @@ export function planOf(
     dangers: [
       ...textsOf(dangers.filter((danger) => !isOld(danger))),
       ...idDangers(before, after, survey),
+      ...inputDangers(before, after),
     ],
     warnings: textsOf(dangers.filter(isOld)),
     needsRepairs: repairs.length > 0 || survey.isMovePending,

@@ -192,3 +192,17 @@ test('the plan names the changes of operations, counters, streams and ids', asyn
     'leave 1 counter of stock out of bounds; additions that lead further out are refused',
   ]);
 });
+
+test('an input cannot replace a field with an optional one, which old clients would not notice', async () => {
+  const taking = (fields: Untyped) => {
+    const definition = define({});
+    const input = v.object({ lines: v.array(v.object(fields)) });
+    definition.operations.patch = { ...definition.operations.patch, input };
+    return definition;
+  };
+  const fee = v.optional(v.number(), 0);
+  const scene = await tableWith(taking({ fee }));
+  expect(await scene.dangers(taking({ tip: fee }))).toEqual(one('replaces lines.fee'));
+  for (const fields of [{}, { fee, tip: fee }, { tip: v.number() }])
+    expect(await scene.dangers(taking(fields))).toEqual([]);
+});
