@@ -66,4 +66,4 @@ export default defineTable(data, {
     into: 'accounts',
     allow: ({ writer, settings }) => writer === settings.operator,
   }),
-});
+}, { ids: { caller: () => 'bank' } });
