@@ -34,7 +34,7 @@ import { concatBytes, hex } from '../../../protocol/bytes.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
-import { isDevGenesis, isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { seatIndex } from '../../../protocol/replica/epoch.ts';
 import { withTimeout } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
