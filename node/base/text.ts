@@ -1,6 +1,7 @@
 /** Makes untrusted text safe to print: no control characters, limited length. */
 import { distance as editDistance } from 'fastest-levenshtein';
 import { tryOrNull } from '../../protocol/errors.ts';
+import { isOrdinaryWord } from './confusable.ts';
 
 /** Removes line breaks, escape sequences and bidirectional marks, and truncates to `lengthMax`. */
 export function plainText(text: string, lengthMax: number): string {
@@ -88,12 +89,20 @@ export function asciiText(text: string): string {
   return text.replace(/[^ -~]/gu, escaped);
 }
 
+/** Escapes the characters outside ASCII, except in ordinary words such as `José` or `Иван`. */
+export function withoutConfusables(text: string): string {
+  return text.replace(/[\p{L}\p{M}]+|[^ -~]/gu, (word) =>
+    isOrdinaryWord(word) ? word : asciiText(word),
+  );
+}
+
 /**
- * A key or name for a web page. If it has characters outside ASCII, or spaces that a page would not
- * show, it is followed by its escaped form: `Zoë (Zo\u{eb})`.
+ * A key or name for a web page. If it has confusable characters, or spaces that a page would not
+ * show, it is followed by its escaped form: `аma (\u{430}ma)`.
+ * @param exactly - Pass `asciiText` for the key of an absent row, which any other spelling would explain.
  */
-export function unmistakable(name: string): string {
-  const exact = asciiText(name).replace(/(?<=^| ) | $/g, escaped);
+export function unmistakable(name: string, exactly = withoutConfusables): string {
+  const exact = exactly(name).replace(/(?<=^| ) | $/g, escaped);
   return exact === name ? name : `${name} (${exact})`;
 }
 

@@ -1,6 +1,6 @@
 /** Shows a verified result as a table, a number, a JSON tree, text or bytes, and saves it to a file. */
 
-import { unmistakable, utf8Text, valueText } from '../../node/base/text.ts';
+import { asciiText, unmistakable, utf8Text, valueText } from '../../node/base/text.ts';
 import { formatResult } from '../../node/engines/sql/format.ts';
 import type { SqlResult } from '../../node/engines/sql/result.ts';
 import type { OpenedField } from '../../node/verifier/tables/openings.ts';
@@ -55,7 +55,7 @@ export function rowView(key: string, value: string | null): HTMLElement {
       element(
         'p',
         {},
-        `The table has no row with the key ${unmistakable(visible(JSON.stringify(key)))}.`,
+        `The table has no row with the key ${unmistakable(visible(JSON.stringify(key)), asciiText)}.`,
       ),
     );
   const parsed = rowValueOf(value);

@@ -3,8 +3,8 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { type ProvedRows, releasedRows } from '../../../protocol/receipt/table/released.ts';
 import { auditRowsProof, rowsTerms } from '../../../protocol/receipt/table/rows-proof.ts';
-import { oneLine } from '../../base/text.ts';
-import type { FileEvidence, ProvedOutcome } from '../evidence.ts';
+import { asciiText, oneLine } from '../../base/text.ts';
+import type { Fact, FileEvidence, ProvedOutcome } from '../evidence.ts';
 import { auditSettings, type VerifyRequest } from '../request.ts';
 import { stateParts } from '../state.ts';
 import { dateText } from '../text.ts';
@@ -63,7 +63,7 @@ export function rowsOutcome({ version, root, rows, fromMs, untilMs }: ShownRows)
     facts: [
       { name: 'version', text: root === null ? `${version}` : `${version}, root ${idText(root)}` },
       ...rows.flatMap(({ key, value }) => [
-        { name: 'key', text: oneLine(JSON.stringify(key)) },
+        keyFact(key, value === null),
         { name: 'value', text: oneLine(value ?? 'none: the table has no such row') },
       ]),
       {
@@ -104,5 +104,16 @@ export function tableRowsDocument({
     fromMs,
     untilMs,
     rows,
+  };
+}
+
+/** Any other spelling of a key would explain why its row is absent. */
+function keyFact(key: string, isAbsent: boolean): Fact {
+  const text = oneLine(JSON.stringify(key));
+  const exact = asciiText(text);
+  return {
+    name: 'key',
+    text,
+    ...(isAbsent && exact !== text && { details: [`exactly ${exact}`] }),
   };
 }

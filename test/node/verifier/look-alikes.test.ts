@@ -38,7 +38,37 @@ test('covers the details and the source of any row, and counts the words that it
 });
 
 test.each([
+  ...['José García', 'accounts:Иван', 'Nguyễn', 'Łódź', 'Kɔfi', 'Νίκος', '山田さくら', '김민준'],
+  ...['محمد', 'שרה', 'प्रिया', 'สมชาย'],
+])('%s is shown as it is', (name) => {
+  expect(unmistakable(name)).toBe(name);
+  expect(withEscapedWords({ name: 'key', text: name })).toHaveLength(1);
+});
+
+test.each([
+  ['only letters that look Latin', '\u0430\u0440\u0435'],
+  ['a Latin letter among Cyrillic ones', 'Ивaн'],
+  ['a separate accent', 'Jose\u0301'],
+  ['a dot that hides in an i', 'mi\u0307a'],
+  ['a ligature', '\ufb01n'],
+  ['a wide letter', '\uff41ma'],
+  ['a single-story a', '\u0251ma'],
+  ['an invisible letter', '김\u3164'],
+  ['a joiner', 'Jos\u200dé'],
+  ['a space that does not break', 'José\u00a0García'],
+  ['a letter like a stroke', '\u05d5'],
+])('a name with %s gets escapes', (_, name) => {
+  expect(unmistakable(name)).toContain('\\u{');
+});
+
+test('the key of an absent row is always spelled out', async () => {
+  const { facts } = await verify(absence('José'), { trust: 'dev' });
+  expect(facts.find(({ name }) => name === 'key')!.details).toEqual(['exactly "Jos\\u{e9}"']);
+});
+
+test.each([
   ['acct 1', 'acct 1'],
+  ['José G\u0430rcía', 'José G\u0430rcía (José G\\u{430}rc\\u{ed}a)'],
   ['\u0430cct', '\u0430cct (\\u{430}cct)'],
   ['a  b ', 'a  b  (a \\u{20}b\\u{20})'],
 ])('a page shows %j as %j', (name, shown) => {
