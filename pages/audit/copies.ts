@@ -33,7 +33,7 @@ const bytesOf = async (file: Blob): Promise<Uint8Array> => new Uint8Array(await 
 
 /**
  * Determines a file's role from its content and name; null if it was chosen as a program but is not
- * one.
+ * one, or if it looks like a damaged proof.
  * @param earlier - The copies so far.
  */
 export async function roleOf(
@@ -56,6 +56,7 @@ export async function roleOf(
   if (chosen === 'program') return null;
   if (fileKindOf(proof) === 'statement' && (await isOpening(file))) return 'opening';
   if (isSideFile(start)) return 'table';
+  if (/\.(proof|receipts?|statement|attestation)$/i.test(file.name)) return null;
   const hasTable = earlier.some(({ role }) => role === 'table');
   if (hasTable && (await isExport(file))) return 'rows';
   // The sender chooses the names of linked files, so the reader's only file is always taken as the input.

@@ -12,6 +12,7 @@
 import { savedText } from '../../node/base/saved-text.ts';
 import { workerHost } from '../../node/verifier/host.ts';
 import { fileKindOf } from '../../node/verifier/kinds.ts';
+import { isProved } from '../../node/verifier/report.ts';
 import { type VerifyReport, verifyFile } from '../../node/verifier/verify.ts';
 import keeper from '../../programs/runtime/outputs/keeper-1.wasm';
 import shim1 from '../../programs/runtime/wasi/shim-1.wasm';
@@ -52,6 +53,8 @@ let trust: { readonly name: string; readonly trust: Trust } | null =
 let copies: readonly PageCopy[] = [];
 /** Whether the last report asked for another file. The next drop then adds to the copies. */
 let isFileNeeded = false;
+/** False once the proof is verified, if it has no input to compare. */
+let mayHaveInput = true;
 /** These buttons are moved into each new report. */
 const buttons = byId('copies');
 /** The number of the latest audit. A report is dropped if a newer audit has started. */
@@ -78,35 +81,59 @@ async function take(files: readonly File[], chosen?: ChosenRole): Promise<void> 
   }
   // A new receipt discards the copies that were given for the previous one.
   const kept = proof === before ? copies : [];
+  if (proof !== before) mayHaveInput = true;
   const given: PageCopy[] = [];
+  let unusedCount = notices.length;
   // Programs and side files go first, as they identify the other files. Linked files follow the input.
   const linked = proof === null ? [] : await linkedNames(proof.bytes, kept);
   const turn = ({ name }: File): number =>
     /\.(wasm|table)$/.test(name) ? 0 : linked.includes(name) ? 2 : 1;
   for (const file of others.toSorted((a, b) => turn(a) - turn(b))) {
     const role = proof && (await roleOf(file, proof.bytes, [...kept, ...given], chosen));
-    if (role !== null && isAccepted(proof!.bytes, role)) given.push({ file, role });
-    else if (proof !== null && role === null) note(file, 'is not a built program (.wasm)');
-    else
-      note(
-        file,
-        proof === null
-          ? 'is not a receipt, a proof or a trust file'
-          : `cannot be compared with ${visible(proof.name)}`,
-      );
+    if (role !== null && isAccepted(proof!.bytes, role) && (role !== 'input' || mayHaveInput)) {
+      given.push({ file, role });
+      if (role === 'input' && !chosen && proof === before)
+        note(
+          file,
+          `is not a receipt or a proof, so it is taken as the input of ${visible(proof!.name)}`,
+        );
+      continue;
+    }
+    unusedCount++;
+    if (!chosen && (role === null || role === 'input'))
+      note(file, 'is not a receipt, a proof or a trust file, or it is damaged');
+    else if (role === null) note(file, 'is not a built program (.wasm)');
+    else note(file, `cannot be compared with ${visible(proof!.name)}`);
   }
   const isReplaced = (old: PageCopy): boolean =>
     given.some(
       ({ role, file }) => role === old.role && (!isFileNeeded || file.name === old.file.name),
     );
   copies = [...kept.filter((old) => !isReplaced(old)), ...given];
-  const isUseless = notices.length === files.length;
+  const isUseless = unusedCount === files.length;
+  // The reader may have meant to check this file, and would take the previous verdict for its own.
+  if (isUseless && !chosen && others.length > 0) forgetProof();
   if (isUseless && proof !== null)
     notices.push(`What you see below is still about ${visible(proof.name)}.`);
   byId('notice').textContent = notices.join(' ');
   if (isUseless) return;
   showTrust();
   await audit();
+}
+
+function forgetProof(): void {
+  [proof, copies] = [null, []];
+  latest++;
+  clearReport('Drop a receipt or a proof here', '');
+}
+
+function clearReport(title: string, status: string): void {
+  byId('chosen').textContent = title;
+  byId('report').after(buttons, byId('trust'));
+  byId('report').replaceChildren();
+  byId('busy').textContent = status;
+  byId('no-copies').hidden = copies.length === 0;
+  buttons.hidden = byId('no-copies').hidden;
 }
 
 /** Returns null on success, an error message, or undefined if the file is not a proof or trust file. */
@@ -149,21 +176,18 @@ async function audit(): Promise<void> {
   if (proof === null) return;
   const turn = ++latest;
   const { name, bytes } = proof;
-  byId('chosen').textContent = visible(name);
   byId('choose').textContent = 'Choose another file';
-  byId('report').after(buttons, byId('trust'));
-  byId('report').replaceChildren();
-  byId('busy').textContent = 'Checking …';
-  byId('no-copies').hidden = copies.length === 0;
-  buttons.hidden = byId('no-copies').hidden;
+  clearReport(visible(name), 'Checking …');
   await painted();
   const report = await reportOf(name, bytes, trust?.trust ?? null).catch(
-    (error: unknown) => `${error}`,
+    (error: Error) => `${error.message}`,
   );
   if (turn !== latest) return;
   byId('busy').textContent = '';
   if (typeof report === 'string') {
-    byId('notice').textContent = `No verdict: ${visible(browserText(report))}.`;
+    const compared = copies.map(({ file }) => file.name).join(', ');
+    const subject = compared && ` after comparing ${compared}`;
+    byId('notice').textContent = visible(`No verdict${subject}: ${browserText(report)}.`);
     return;
   }
   const { sections, needsTrust } = reportView(
@@ -195,14 +219,16 @@ async function showClaim(name: string, bytes: Uint8Array, turn: number): Promise
   await painted();
   if (turn !== latest) return;
   const claimed = await reportOf(name, bytes, claimedNetwork(bytes)).catch(() => null);
-  if (turn !== latest || claimed?.verdict !== 'verified') return;
+  if (turn !== latest || claimed === null || !isProved(claimed)) return;
   byId('report').after(buttons);
   buttons.hidden = copies.length === 0;
   byId('report').querySelector('.question')?.remove();
   byId('trust').after(...claimView(claimed));
 }
 
-function showButtons({ dependencies }: VerifyReport): void {
+function showButtons(report: VerifyReport): void {
+  const { dependencies } = report;
+  mayHaveInput = !isProved(report) || dependencies.some(({ give }) => give === 'input');
   isFileNeeded = dependencies.some(({ status }) => status === 'needed' || status === 'unmatched');
   const inputs = { 'input-file': 'input', 'program-file': 'program', 'linked-file': 'file' };
   for (const [id, role] of Object.entries(inputs))
@@ -276,6 +302,7 @@ chooseWith('linked-file', (files) => take(files, 'file'));
 chooseWith('program-file', (files) => take(files, 'program'));
 byId('no-copies').addEventListener('click', () => {
   copies = [];
+  byId('notice').textContent = '';
   void audit();
 });
 byId('trust-dev').addEventListener('click', () => {

@@ -2,6 +2,7 @@
 import { useEffect, useMemo } from 'preact/hooks';
 import { nullIfCode } from '../../../node/client/http/error.ts';
 import type { JobView } from '../../../node/client/http/http.ts';
+import { isProved } from '../../../node/verifier/report.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { reportView } from '../../audit/report.ts';
 import { valueView } from '../../audit/result.ts';
@@ -33,7 +34,7 @@ export function Result({
     const report = await perform('jobs.js', 'audit', receipt, { signal });
     // A valid receipt of any other job, or any other proof, would verify too.
     const found = report.kind === 'receipt' && report.audit.jobId && hex(report.audit.jobId);
-    if (!files?.receipt && report.verdict === 'verified' && found !== id)
+    if (!files?.receipt && isProved(report) && found !== id)
       throw new Error('the node returned a file that is not the receipt of this job');
     return {
       receipt,

@@ -167,7 +167,9 @@ describe('the page', () => {
     expect(await page.locator('.verdict').getAttribute('class')).toBe('verdict development');
     expect(await page.locator('.number').textContent()).toBe('78498');
     expect(shown).toContain('{"from":0,"to":1000000}');
-    expect(await report(page, 'failed.receipt')).toMatch(/^VERIFIED: failed\nThe job failed: trap/);
+    expect(await report(page, 'failed.receipt')).toMatch(
+      /^PROVED: the job failed\nThe job failed: trap/,
+    );
     const bytes = flipped(readFileSync(released('primes.receipt')), 8 * 5_411);
     const refuted = await report(page, { name: 'flipped.receipt', bytes });
     expect(refuted).toMatch(
@@ -202,6 +204,10 @@ describe('the page', () => {
     const { honest, forged } = tableScene();
     const file = (bytes: Uint8Array) => ({ name: 'table.proof', bytes });
     const page = await openPage();
+    const untrusting = await openPage();
+    await report(untrusting, file(honest.failed));
+    await untrusting.locator('.claim.question').waitFor();
+    await untrusting.close();
     expect(await report(page, file(honest.row))).toMatch(/^CANNOT TELL\n.*development network/);
     await page.click('#trust-dev');
     await expect
@@ -212,9 +218,11 @@ describe('the page', () => {
     expect(await verdictOf(page)).not.toMatch(/\w{40}/);
     await page.click('text=Technical details');
     expect(await verdictOf(page)).toMatch(/\nVersion: \d, root \w{59}\n.*Owner: \w{64}\n/s);
-    expect(await report(page, file(honest.done))).toMatch(/^VERIFIED\n.*\nAfter\nversion 2, /s);
+    expect(await report(page, file(honest.done))).toMatch(
+      /^PROVED: 1 of \d messages had no effect\n.*\nAfter\nversion 2, /s,
+    );
     expect(await report(page, file(honest.failed))).toMatch(
-      /^VERIFIED: failed\n.*TABLE_STEP_THREW/s,
+      /^PROVED: [^\n]*failed.*TABLE_STEP_THREW/s,
     );
     expect(await report(page, file(honest.undated))).toMatch(
       /^VERIFIED\n.*\nRow key\na\ncents\n70\n/s,
@@ -228,7 +236,7 @@ describe('the page', () => {
     );
     expect(await report(page, file(parts.first))).toMatch(/^VERIFIED\n.*only a part of the range/s);
     expect(await report(page, file(parts.refused))).toMatch(
-      /^VERIFIED: failed\n.*\nKey\n"ama\/1"\n.*no effect: the program refused it/s,
+      /^PROVED: the transaction was refused\n.*\nKey\n"ama\/1"\n.*no effect: the program refused it/s,
     );
     const statements = statementScene();
     expect(await report(page, file(statements.honest.row))).toMatch(
@@ -489,21 +497,59 @@ describe('the page', () => {
     await page.close();
   });
 
-  browse('reports an unusable file, and keeps the previous verdict', async () => {
+  browse(
+    'reports an unusable file, and keeps the previous verdict only for a trust file',
+    async () => {
+      const page = await openPage();
+      const notice = async (name: string, content: string): Promise<string> => {
+        await page.setInputFiles('#file', { name, mimeType: '', buffer: Buffer.from(content) });
+        await page.locator('#notice', { hasText: name }).waitFor();
+        return page.locator('#notice').innerText();
+      };
+      const useless = 'is not a receipt, a proof or a trust file, or it is damaged.';
+      expect(await notice('a.txt', 'text')).toBe(`a.txt ${useless}`);
+      await report(page, 'trust.json', 'primes.receipt');
+      const still = 'What you see below is still about primes.receipt.';
+      expect(await notice('b.json', '{"schema":"anwansi/trust/1"}')).toMatch(
+        new RegExp(`^b\\.json is not a valid trust file: .*schema.* ${still}$`),
+      );
+      expect(await verdictOf(page)).toMatch(/^VERIFIED\n/);
+      expect(await notice('c.receipt', 'damaged')).toBe(`c.receipt ${useless}`);
+      expect(await page.innerText('main')).not.toMatch(/VERIFIED|primes/);
+      await report(page, 'mean.receipt');
+      expect(await notice('d.txt', '1')).toMatch(/^d\.txt .* taken as the input of mean\.receipt/);
+      expect(await verdictOf(page)).toMatch(/^CANNOT TELL\n/);
+
+      await page.click('#trust-dev');
+      const proofs = [
+        tableScene().honest.row,
+        partScene().honest.refused,
+        statementScene().honest.row,
+      ];
+      for (const [at, bytes] of proofs.entries()) {
+        expect(await report(page, { name: 'first.proof', bytes })).toMatch(/^(VERIFIED|PROVED)/);
+        expect(await notice(`${at}.txt`, 'text')).toBe(`${at}.txt ${useless}`);
+        expect(await page.locator('.verdict').count()).toBe(0);
+      }
+      await report(page, { name: 'first.proof', bytes: tableScene().honest.done });
+      await notice('e.txt', 'text');
+      await expect
+        .poll(() => page.innerText('#notice'), timeLimit)
+        .toMatch(/^No verdict after comparing e\.txt: (?!\w+: )/);
+      await page.close();
+    },
+  );
+
+  browse('shows an ordinary name as it is, and a look-alike with escapes', async () => {
+    const { withRow, absence } = statementScene();
     const page = await openPage();
-    const notice = async (name: string, content: string): Promise<string> => {
-      await page.setInputFiles('#file', { name, mimeType: '', buffer: Buffer.from(content) });
-      await page.locator('#notice', { hasText: name }).waitFor();
-      return page.locator('#notice').innerText();
-    };
-    const useless = 'is not a receipt, a proof or a trust file.';
-    expect(await notice('a.txt', 'text')).toBe(`a.txt ${useless}`);
-    await report(page, 'trust.json', 'primes.receipt');
-    const still = 'What you see below is still about primes.receipt.';
-    expect(await notice('b.json', '{"schema":"anwansi/trust/1"}')).toMatch(
-      new RegExp(`^b\\.json is not a valid trust file: .*schema.* ${still}$`),
+    await page.click('#trust-dev');
+    const shown = (bytes: Uint8Array) => report(page, { name: 'a.statement', bytes });
+    expect(await shown(withRow('José García', { to: 'Иван' }))).toMatch(
+      /^VERIFIED\n(?!.*\\u).*Row key\nJosé García\nto\nИван\n/s,
     );
-    expect(await verdictOf(page)).toMatch(/^VERIFIED\n/);
+    expect(await shown(withRow('\u0430ma', 1))).toContain('(\\u{430}ma)');
+    expect(await shown(absence('José'))).toContain('Jos\\u{e9}');
     await page.close();
   });
 
