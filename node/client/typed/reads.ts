@@ -34,6 +34,8 @@ import { type RowStandIns, rowStandIns } from './stand-ins.ts';
 const guessCountMax = 4_096;
 /** What a scouting run may use beyond the fuel of the run before it. */
 const scoutingFuel = 2n ** 26n;
+/** A query has 16 times the default fuel of a transaction, and so gets 16 times its keys. */
+const queryKeyCountMax = 16 * transactLimits.keys;
 
 /** A value that was read from, or computed on, one proved version. */
 export type ProvedValue<Value> = ReadPoint & { readonly value: Value };
@@ -84,6 +86,8 @@ export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T
 
 type AskOptions = {
   readonly writer: string;
+  /** Default: that of a transaction. */
+  readonly keyCountMax?: number;
   readonly collections?: DataDeclaration['rows'];
   /** Can answer a read with other lines than the stored ones. */
   readonly suppose?: (read: RowRead) => readonly string[] | undefined;
@@ -216,7 +220,7 @@ export async function askSandbox(
   opened: OpenedVersion,
   sandbox: TableSandbox,
   line: TableMessage,
-  { writer, collections = {}, suppose }: AskOptions,
+  { writer, keyCountMax = transactLimits.keys, collections = {}, suppose }: AskOptions,
 ): Promise<unknown> {
   const task = taskOf(opened, writer, line);
   const { rows, scoutingRows, isComplete, usedQueries, mayScout, fetchMissing } = lazyRows(
@@ -226,7 +230,7 @@ export async function askSandbox(
   );
   const { executor, programPath, signal } = sandbox;
   for (let runs = 0; runs <= transactLimits.keys; runs++) {
-    const ran = await runTask(sandbox, task, rows);
+    const ran = await runTask(sandbox, { ...task, keyCountMax }, rows);
     if (!isComplete()) {
       // Stand-ins can lead a query in a circle, which only fuel ends. The source counts none.
       const used = ran.notes[0]?.fuel ?? 0n;
@@ -255,7 +259,7 @@ export async function askProgram<Value>(
   collections: DataDeclaration['rows'] = {},
 ): Promise<ProvedValue<Value>> {
   const opened = await openRecent(access, recency);
-  const options = { writer: access.writer, collections };
+  const options = { writer: access.writer, keyCountMax: queryKeyCountMax, collections };
   const value = await opened.withProgram((sandbox) => askSandbox(opened, sandbox, line, options));
   return { value: value as Value, version: opened.version, timeMs: opened.timeMs };
 }

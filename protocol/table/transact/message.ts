@@ -34,7 +34,7 @@ const outcomeByteFuel = 512n;
 /** The reasons of an invalid outcome. They are part of consensus (test/compatibility/sealed-strings.test.ts). */
 const invalidReasons = {
   request: 'a read asks for neither a key nor an allowed range',
-  keys: `a message reads and writes at most ${transactLimits.keys} keys`,
+  keys: (count: number) => `a message reads and writes at most ${count} keys`,
   range: `the rows of a range have at most ${transactLimits.rangeBytes} bytes`,
   output: 'the output is malformed, or has a key or value that a table cannot store',
 } as const;
@@ -77,6 +77,8 @@ export type MessageTerms = {
   readonly checksSignatures?: boolean | undefined;
   /** Whether the rules allow updates in an output. */
   readonly appliesUpdates?: boolean | undefined;
+  /** Replaces the limit on keys in a client's query, which no validator runs. */
+  readonly keyCountMax?: number | undefined;
   /** The message's own limit, and what remains of the order's limits. */
   readonly fuel: bigint;
   readonly allowance: TransactCost;
@@ -136,8 +138,9 @@ class MessageMeter {
   /** @param unnamedCount - Further keys, whose names are not known yet. @throws InvalidRow */
   checkKeyCount(keys: readonly string[], unnamedCount = 0): void {
     const added = keys.filter((key) => !this.#values.has(key)).length;
-    if (this.#values.size + added + unnamedCount > transactLimits.keys)
-      throw new LimitExceeded(invalidReasons.keys);
+    const { keyCountMax = transactLimits.keys } = this.#terms;
+    if (this.#values.size + added + unnamedCount > keyCountMax)
+      throw new LimitExceeded(invalidReasons.keys(keyCountMax));
   }
 
   value(key: string): string {
@@ -214,7 +217,8 @@ function readOutput(bytes: Uint8Array, terms: MessageTerms, meter: MessageMeter)
   const { appliesUpdates = false } = terms;
   const lineCountMax = appliesUpdates ? transactLimits.outputLines : transactLimits.keys + 1;
   const lines = textOfBytes(bytes).split('\n', lineCountMax + 2);
-  if (lines.length > lineCountMax + 1) throw new LimitExceeded(invalidReasons.keys);
+  if (lines.length > lineCountMax + 1)
+    throw new LimitExceeded(invalidReasons.keys(transactLimits.keys));
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
   const output = parseOutput(lines, appliesUpdates);
   const keys = new Set(output.main.writes.keys());

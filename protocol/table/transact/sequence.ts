@@ -25,6 +25,8 @@ export type SequenceTerms = {
   readonly checksSignatures?: boolean;
   /** Whether the rules allow updates in an output. */
   readonly appliesUpdates?: boolean;
+  /** Replaces the limit on keys in a client's query, which no validator runs. */
+  readonly keyCountMax?: number;
   /** What may still be spent on scouting. */
   readonly spare: TransactCost;
 };
@@ -162,11 +164,19 @@ export class Sequence {
 
   #termsAt(at: number, allowance: TransactCost): MessageTerms {
     const { order, line } = this.#messages[at]!;
-    const { separator, checksSignatures, appliesUpdates } = this.#terms;
+    const { separator, checksSignatures, appliesUpdates, keyCountMax } = this.#terms;
     const keyEnd = textEnd(line, 1);
     const message = line.slice(line.indexOf(',', keyEnd + 1) + 1, -1);
     const input = `{${order.context},"key":${line.slice(1, keyEnd)},"message":${message}}`;
-    return { input, separator, checksSignatures, appliesUpdates, fuel: order.fuel, allowance };
+    return {
+      input,
+      separator,
+      checksSignatures,
+      appliesUpdates,
+      keyCountMax,
+      fuel: order.fuel,
+      allowance,
+    };
   }
 
   #waitFor<T>(ask: () => T | null): T {

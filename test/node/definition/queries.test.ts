@@ -109,6 +109,20 @@ test('a row that does not exist gets no stand-in in the result', async () => {
   expect(sum(fetches)).toBeLessThanOrEqual(1_024);
 });
 
+test('a query can read more keys than a transaction, up to its own limit', async () => {
+  const data = defineData({ rows: { items: collection(v.number()) } });
+  const idsOf = (length: number) => Array.from({ length }, (_, at) => `${at}`);
+  const own = await memoryTable(
+    defineTable(data, {
+      ask: data.query(v.number(), ({ db }, count) => db.items.getMany(idsOf(count)).length),
+      call: data.transaction(v.number(), ({ db }, count) => db.items.getMany(idsOf(count)).length),
+    }),
+  );
+  expect((await own.ask(1_100)).value).toBe(1_100);
+  await expect(own.ask(16_385)).rejects.toThrow('at most 16384 keys');
+  await expect(own.call(1_100)).rejects.toThrow('at most 1024 keys');
+});
+
 test('dependent reads take many fetches', async () => {
   expect((await table.chain()).value).toBe(20);
   expect(fetches.length).toBeGreaterThanOrEqual(10);

@@ -47,8 +47,13 @@ export default defineTable(data, {
   }),
 
   deposits: data.query(v.object({ branch: Name }), ({ db }, { branch }) => {
-    const { rows } = db.accounts.list('byBranch', { group: branch });
-    return { cents: rows.reduce((sum, { value }) => sum + value.cents, 0) };
+    const pageAfter = (after: string | null) =>
+      db.accounts.list('byBranch', { group: branch, limit: 500, after });
+    let cents = 0;
+    for (let page = pageAfter(null); ; page = pageAfter(page.next)) {
+      for (const { value } of page.rows) cents += value.cents;
+      if (page.next === null) return { cents };
+    }
   }),
 
   addInterest: data.bulk({

@@ -20,6 +20,13 @@ test('a payment moves money, and emits an event', async () => {
   expect((await bank.$events.paid.read()).events).toMatchObject([{ value: payment }]);
 });
 
+test('the deposits of a large branch are added up', async () => {
+  const bank = await openBank();
+  const value = { branch: 'west', cents: 2 };
+  await bank.importAccounts(Array.from({ length: 1_100 }, (_, at) => ({ id: `a${at}`, value })));
+  expect((await bank.deposits({ branch: 'west' })).value).toEqual({ cents: 2_200 });
+});
+
 test('a payment to the same account creates no money', async () => {
   const bank = await openBank();
   expect(await bank.pay({ ...payment, to: 'ama' })).toEqual({ left: 100 });
