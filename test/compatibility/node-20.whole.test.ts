@@ -20,6 +20,8 @@ async function linesWithNewerFunctions(entry: string): Promise<string[]> {
     bundle: true,
     write: false,
     platform: 'node',
+    // Without the condition `module`, imports resolve as they do in Node.
+    conditions: [],
     format: 'esm',
     packages: 'external',
   });

@@ -3,7 +3,7 @@
 // the lists in test/support/boundaries.ts. SECURITY.md must state the same scope.
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
-import type { Plugin } from 'esbuild';
+import type { BuildOptions, Plugin } from 'esbuild';
 import { expect, test } from 'vitest';
 import { commandsFor } from '../../node/cli/commands.ts';
 import { childFolders } from '../../node/sandbox/executor/sandbox.ts';
@@ -76,6 +76,17 @@ test('transactions need no package, which a sandbox cannot read if node_modules 
   const entryPoints = ['node/sandbox/executor/child-transactions.ts'];
   const { packages } = await contentsOf([{ entryPoints, platform: 'node', format: 'esm' }]);
   expect(packages).toEqual([]);
+});
+
+test("a server's bundle of the client has no compiler or module of Node, so that Next.js can build it", async () => {
+  const entryPoints = ['node/client/index.ts'];
+  const filesFor = async (options: BuildOptions): Promise<string[]> => {
+    const { files } = await contentsOf([{ entryPoints, format: 'esm', ...options }]);
+    return [...files.keys()].sort();
+  };
+  expect(await filesFor({ platform: 'node' })).toEqual(await filesFor({ platform: 'browser' }));
+  const unbundled = await filesFor({ platform: 'node', conditions: [], packages: 'external' });
+  expect(unbundled, 'the twin').toContain('node/authoring/build.ts');
 });
 
 test('the sandbox may read only the folders of its own code', () => {

@@ -1,4 +1,7 @@
-/** The host of jobs in a web page, which has no files: `#job-host` resolves to it outside Node. */
+/**
+ * The host of jobs without files. `#job-host` resolves to it outside Node, and in any bundle, because bundlers
+ * cannot resolve the compilers and data files of the other host. Only they set the condition `module`.
+ */
 
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
@@ -22,8 +25,8 @@ export function fastestSuite(): CryptoSuite {
 export function openHost({ emit }: HostOptions): JobHost {
   const unavailable = async (): Promise<never> => {
     throw invalidOptions(
-      'paths, data sets and output folders need Node',
-      'In a web page, pass the content of files: bytes, a Blob or a stream.',
+      'paths, data sets and output folders need Node, without a bundler',
+      "Pass the content of files: bytes, a Blob or a stream. On a server, you can also mark anwansi as external in your bundler's settings.",
     );
   };
   return {
@@ -35,7 +38,7 @@ export function openHost({ emit }: HostOptions): JobHost {
     readCommand: unavailable,
     linkScript: async () => {
       throw invalidOptions(
-        'Python scripts need Node, where their engine is built',
+        'Python scripts need Node without a bundler, where their engine is built',
         'Call python() on a server, and verify its receipt in the web page.',
       );
     },
