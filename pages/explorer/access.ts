@@ -10,5 +10,6 @@ export type NodeAccess = {
 
 export function clientOf({ url, token }: NodeAccess): Client {
   // Over plain HTTP, the form takes a token only after the reader has declared the network private.
-  return createClient({ url, token: token ?? undefined, allowHttpToken: true });
+  // The explorer must also show a network that has halted, so it marks old answers instead.
+  return createClient({ maxAgeMs: Infinity, url, token: token ?? undefined, allowHttpToken: true });
 }

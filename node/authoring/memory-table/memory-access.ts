@@ -8,6 +8,7 @@ import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { isUnchanged } from '../../api-schema/watched-spans.ts';
 import { abortable } from '../../base/async.ts';
 import { transactionFuel } from '../../base/defaults.ts';
+import { blockAge, sightingAfter } from '../../client/http/block-age.ts';
 import type { RequestOutcome } from '../../client/requests/outcome.ts';
 import { markerKeptMs, markerKeyOf, type SignedRequest } from '../../client/requests/request.ts';
 import { refusalsIn } from '../../client/tables/read/read.ts';
@@ -94,6 +95,13 @@ function commit(state: MemoryState, { top }: TrieView): number {
   return ++state.version;
 }
 
+/** A version in memory is the latest when it is opened, whatever the table's clock says. */
+function ageFromNow(): OpenedVersion['age'] {
+  const openedMs = Date.now();
+  const sighting = sightingAfter(null, openedMs);
+  return (maxAgeMs) => blockAge(sighting, openedMs, { kind: 'synced' }, maxAgeMs);
+}
+
 function latestVersion(state: MemoryState): OpenedVersion {
   const { view, version, clock, createdMs, program } = state;
   return {
@@ -107,7 +115,7 @@ function latestVersion(state: MemoryState): OpenedVersion {
     carriedOutline: async () => program.sandbox.outline ?? null,
     withProgram: (use) => use(program.sandbox),
     programId: program,
-    isCurrent: true,
+    age: ageFromNow(),
     awaitChange: async (spans, signal) => {
       while (state.program === program && spans.every((span) => isUnchanged(state.view, span)))
         await abortable(state.changed.promise, signal);

@@ -4,7 +4,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { shellWord } from '../../base/text.ts';
 import { makeKey } from '../../validator/operator/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
-import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
+import { askNode, maxAge, nodeOptions, shortened } from '../connection/connect.ts';
 import { bondText, turnText } from '../connection/print-seats.ts';
 import { catalogued, costText, orderActions } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -80,7 +80,7 @@ export const accountShow = defineCommand({
   arguments: {
     key: { kind: 'text', optional: true, describe: `Public key: ${keyForms}. Default: your own.` },
   },
-  options: { ...nodeOptions, keyFile },
+  options: { ...nodeOptions, keyFile, maxAge },
   ignoresSaved: ({ key }) => (key === undefined ? [] : ['keyFile']),
   run: (context, values) =>
     askNode(values, context, async (client) => {
@@ -99,7 +99,9 @@ export const accountShow = defineCommand({
         const { checkOwner } = await import('../../client/accounts/identifiers.ts');
         await checkOwner(key, { node: client, signal: context.signal });
       }
-      const account = await client.account(key, { signal: context.signal });
+      const { currentRead } = await import('../../client/http/latest.ts');
+      const { signal } = context;
+      const account = await currentRead(client, client.account(key, { signal }), { signal });
       const { tokens, seats, owns, bonds } = account;
       const lines = [`account  ${account.key}`, `tokens   ${tokens}`];
       if (seats.length > 0) lines.push(`seats    ${seats.join(', ')}`);

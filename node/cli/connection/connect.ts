@@ -14,6 +14,7 @@ import type { Retrier } from '../../client/http/retry.ts';
 import { readNodeToken } from '../../validator/api/token-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
+import { parseFor } from '../frame/options.ts';
 import { dataDirectory } from './data-directory.ts';
 
 /** The default address of a node on this machine. */
@@ -35,8 +36,16 @@ export const nodeOptions = {
   },
 } as const;
 
+/** The option of commands that read the latest state. */
+export const maxAge = {
+  kind: 'text',
+  placeholder: 'DURATION',
+  describe: 'Maximum age of the block that is read, by your clock, such as 30s or 7d.',
+} as const;
+
 export type NodeValues = OptionValues<typeof nodeOptions> & {
   readonly dataDir?: string | undefined;
+  readonly maxAge?: string | undefined;
 };
 
 /** Creates a client for the node in the options, without sending a request. @throws CliError, others */
@@ -54,7 +63,9 @@ export async function openClient(
   const nodes = await Promise.all(urls.map((url) => nodeAt(url, values, context, isList)));
   // The node on this computer may listen on another address than loopback.
   const isOwnNode = leavesUnencrypted(api) && api === (await localApi(values, context));
+  const maxAgeMs = values.maxAge === undefined ? undefined : parseFor(values.maxAge, '--max-age');
   const client = createClient({
+    maxAgeMs,
     ...(isList ? { nodes } : nodes[0]!),
     allowHttpToken: isOwnNode || allowsHttpToken(context),
     retries,
@@ -118,7 +129,7 @@ async function tokenFor(
 
 /**
  * Runs a command that uses a node; if the node refuses, the command ends with the node's error
- * code. The first read that may be stale prints a warning.
+ * code. The first read of an old block that does not fail prints a warning.
  */
 export async function askNode<T>(
   values: NodeValues,

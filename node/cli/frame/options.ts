@@ -67,11 +67,11 @@ export function durationMs(text: string): number {
   return Number(count) * unitMs[unit as keyof typeof unitMs];
 }
 
-/** Parses `--for` into milliseconds. @throws USAGE */
-export function parseFor(given: string): number {
+/** Parses the duration of an option into milliseconds. @throws USAGE */
+export function parseFor(given: string, option = '--for'): number {
   const ms = durationMs(given);
   if (!Number.isNaN(ms)) return ms;
-  throw usageError(`--for ${given} is not a duration`, 'Write it like 90s, 30min, 12h or 7d.');
+  throw usageError(`${option} ${given} is not a duration`, 'Write it like 90s, 30min, 12h or 7d.');
 }
 
 /** The length of an epoch in milliseconds: `90s`, `30min`, `12h` or `1d`. @throws USAGE */

@@ -29,7 +29,7 @@ import {
 } from '../account/keys.ts';
 import { accountOptions } from '../connection/account-options.ts';
 import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
-import { askNode, latestList, shortened, waitNotes } from '../connection/connect.ts';
+import { askNode, latestList, maxAge, shortened, waitNotes } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -256,7 +256,7 @@ const ask = defineCommand({
   summary: 'Call a machine locally on verified state. This is free and changes nothing.',
   examples: [['anwansi machine ask counter tell', 'Prints the count.']],
   arguments: message,
-  options: { ...accountOptions, trust, proof: proofOption },
+  options: { ...accountOptions, trust, maxAge, proof: proofOption },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
       if (values.proof !== undefined) await checkTarget(values.proof);
@@ -277,7 +277,7 @@ const get = defineCommand({
   summary: 'Show an entry of a machine, and save a proof of it or of its absence.',
   examples: [['anwansi machine get counter count --proof count.proof', 'For `anwansi verify`.']],
   arguments: { name, key: { kind: 'text', describe: 'Key of the entry.' } },
-  options: { ...accountOptions, trust, proof: proofOption },
+  options: { ...accountOptions, trust, maxAge, proof: proofOption },
   ignoresSaved: ({ proof }) => (proof === undefined ? ['trust'] : []),
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {
@@ -291,11 +291,10 @@ const get = defineCommand({
         return proved(client, machineKeys.entry(address, key), proof, values.trust, context);
       if (values.trust !== undefined)
         throw usageError('--trust requires --proof', 'Add --proof FILE.');
-      const { data, blockTimeMs, staleWarning } = await client.entries(address, {
-        prefix: key,
-        limit: 1,
-        signal: context.signal,
-      });
+      const { currentRead } = await import('../../client/http/latest.ts');
+      const { signal } = context;
+      const read = client.entries(address, { prefix: key, limit: 1, signal });
+      const { data, blockTimeMs, staleWarning } = await currentRead(client, read, { signal });
       const entry = data.find((one) => one.key === key) ?? null;
       return [{ entry, blockTimeMs, staleWarning }, entry?.text ?? 'nothing'];
     }),

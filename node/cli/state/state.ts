@@ -9,10 +9,10 @@ import { nativeSuite } from '../../base/crypto.ts';
 import { safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import type { Client } from '../../client/http/http.ts';
-import { latestOf } from '../../client/http/latest.ts';
+import { currentRead } from '../../client/http/latest.ts';
 import { stateDocument } from '../../verifier/document.ts';
 import { entryDocument, entryWords } from '../../verifier/state-entry.ts';
-import { askNode, nodeOptions } from '../connection/connect.ts';
+import { askNode, maxAge, nodeOptions } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
@@ -37,6 +37,7 @@ export const stateGet = defineCommand({
   },
   options: {
     ...nodeOptions,
+    maxAge,
     proof: proofOption,
     trust: {
       kind: 'text',
@@ -54,7 +55,7 @@ export const stateGet = defineCommand({
       if (values.trust !== undefined)
         throw usageError('--trust requires --proof', 'Add --proof FILE.');
       const { output, signal } = context;
-      const entry = await client.state(key, { signal });
+      const entry = await currentRead(client, client.state(key, { signal }), { signal });
       const value = entry.value === null ? null : unhex(entry.value);
       const { height, stateRoot, blockTimeMs, staleWarning } = entry;
       const document = {
@@ -136,7 +137,7 @@ export async function proved(
   if (!sameBytes(entry.key, key))
     throw refuted('CLIENT_PROOF_OTHER', `it is for ${formatStateKey(entry.key)}`);
   const read = Promise.resolve({ blockTimeMs: entry.timeMs });
-  const freshness = await latestOf(client).proved(read, context);
+  const freshness = await currentRead(client, read, { signal, trust });
   await saveProof(file, bytes, output);
   const again = `anwansi verify ${file} --trust ${trustWord(trust, trustName)}`;
   output.note(`proof ${file}, height ${entry.height}; check it offline: ${again}`);

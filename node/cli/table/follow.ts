@@ -1,7 +1,9 @@
 /** The commands that follow a table: `table watch` and `table mirror`. */
+
 import { spanText, withoutControls } from '../../base/text.ts';
 import type { WatchedVersion } from '../../client/feed/watch.ts';
 import type { MirrorProgress } from '../../mirror/mirror.ts';
+import { maxAge } from '../connection/connect.ts';
 import { defineCommand } from '../frame/command.ts';
 import { databaseOpener } from './archive.ts';
 import {
@@ -19,6 +21,10 @@ const staleMs = 60_000;
 const followOptions = {
   ...tableOptions,
   once: { kind: 'flag', describe: 'Stop at the version that is the latest now.' },
+  maxAge: {
+    ...maxAge,
+    describe: 'With --once, the maximum age of that version, such as 30s or 7d.',
+  },
   skipGaps: {
     kind: 'flag',
     describe: 'Accept one snapshot in place of versions that the node no longer has.',

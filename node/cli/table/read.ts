@@ -14,7 +14,7 @@ import {
   adminLogNote,
   readAdminChanges,
 } from '../connection/admin-log.ts';
-import { latestList } from '../connection/connect.ts';
+import { latestList, maxAge } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { streamToTarget } from '../frame/files.ts';
@@ -66,6 +66,7 @@ const get = defineCommand({
   options: {
     ...tableOptions,
     ...versionOptions,
+    maxAge,
     ...rangeOptions,
     ...showOptions,
     proof: proofOption,
@@ -137,6 +138,7 @@ const exportRows = defineCommand({
   options: {
     ...tableOptions,
     ...versionOptions,
+    maxAge,
     out: {
       ...fileOption(
         'Output file, written once the export is complete. It has JSON Lines, unless it is named .csv, .tsv or .parquet. Add .gz or .zst to compress a text format.',

@@ -16,9 +16,11 @@
  * Failed transitions make no version. A deletion makes one without a record (Z57), and so does creating
  * the table again in format 2 (Z112).
  */
+
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { wait } from '../../base/async.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { currentRead } from '../http/latest.ts';
 import { wrongAnswer } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 import { emptyVersion } from './format-replica.ts';
@@ -83,6 +85,8 @@ export async function* followFeed(
   try {
     for (let gapCount = 0; ; ) {
       const latest = await source.head();
+      if (options.once)
+        await currentRead(session.node, Promise.resolve({ blockTimeMs: latest.timeMs }), session);
       await options.onHead?.(latest);
       const before = position;
       try {

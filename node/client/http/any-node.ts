@@ -1,4 +1,5 @@
 /** Makes the verification of an answer part of its request, so that a list of nodes can pass over a liar. */
+import { sightingAfter } from './block-age.ts';
 import type { Client } from './http.ts';
 import { nothingProved, type ProvedState, retryWhileBehind } from './proved.ts';
 import {
@@ -39,4 +40,5 @@ export function provedBy(client: object | undefined): ProvedState {
 export function noteProved(client: object | undefined, timeMs: number): void {
   const proved = provedBy(client);
   proved.timeMs = Math.max(proved.timeMs, timeMs);
+  proved.sighting = sightingAfter(proved.sighting, timeMs);
 }

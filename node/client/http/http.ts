@@ -83,7 +83,7 @@ import {
   responseOf,
   textOf,
 } from './json-request.ts';
-import { type LatestReads, latestKey, latestReads } from './latest.ts';
+import { type LatestReads, latestKey, latestReads, type StaleOptions } from './latest.ts';
 import { type ListedNode, listTransport } from './node-list.ts';
 import { refusalPreferred, type Submitting, submissionQueue } from './overload.ts';
 import {
@@ -148,10 +148,7 @@ type Putting = Uploading & { readonly ifLacking?: boolean };
 type PuttingOne = Putting & { readonly keep?: boolean };
 
 /** The options of {@link createClient}. */
-export type ClientOptions = TransportOptions & {
-  /** Called for each read of the latest state that has a `staleWarning`. */
-  readonly onStale?: ((warning: string) => void) | undefined;
-};
+export type ClientOptions = TransportOptions & StaleOptions;
 
 /** The options of {@link createClient} for several nodes of one network, in the order of your preference. */
 export type NodeListOptions = Omit<ClientOptions, keyof ListedNode> & {
@@ -286,6 +283,7 @@ const clientOptionNames: OptionNames<ClientOptions & NodeListOptions> = {
   answerMs: true,
   retries: true,
   pauseMs: true,
+  maxAgeMs: true,
   onStale: true,
 };
 
@@ -328,12 +326,12 @@ export function createClient(options: ClientOptions | NodeListOptions): Client {
 
 function clientOn(
   transport: Transport,
-  options: Pick<ClientOptions, 'answerMs' | 'onStale'>,
+  options: Pick<ClientOptions, 'answerMs' | keyof StaleOptions>,
 ): Client {
   const idleMs = options.answerMs ?? 60_000;
   const stores = storeEndpoints(transport);
   const chain = chainEndpoints(transport);
-  const latest = latestReads(chain.status, options.onStale);
+  const latest = latestReads(transport, chain.status, options);
   const memberClient = (member: Transport): Client => clientOn(member, options);
   return {
     url: transport.url,

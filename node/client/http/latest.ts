@@ -1,39 +1,84 @@
-/** Adds the block's time to each read of the latest state, and a warning if the read may be stale. */
-import { type Freshness, freshnessOf } from '../../api-schema/freshness.ts';
+/** Rejects or marks the reads of the latest state whose block is too old, as `block-age.ts` decides. */
+import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
+import { featuresOf, isKnownVersion } from '../../../protocol/versions.ts';
+import type { Freshness } from '../../api-schema/freshness.ts';
 import type { ReportedFreshness, Status } from '../../api-schema/schemas.ts';
 import { plainText } from '../../base/text.ts';
+import { ClientError } from '../../program/error.ts';
+import { type BlockAge, blockAge, type NodeState } from './block-age.ts';
 import { isNotFound, nullIfFailed } from './error.ts';
-import type { Asking } from './transport.ts';
+import { nothingProved } from './proved.ts';
+import type { Asking, Transport } from './transport.ts';
 
 /** How long a status is reused, in milliseconds, so that a series of reads does not double its requests. */
 const statusMsMax = 1_000;
 
+/** The options of a client for old answers. */
+export type StaleOptions = {
+  /** A verified read fails if its block is older than this, by your clock. Default: 20,000, with slack for the clock. */
+  readonly maxAgeMs?: number | undefined;
+  /** Called for each read of the latest state that has a `staleWarning`. */
+  readonly onStale?: ((warning: string) => void) | undefined;
+};
+
+type Dated = { readonly blockTimeMs?: number | undefined };
+type Judging = Asking &
+  Pick<StaleOptions, 'maxAgeMs'> & { readonly trust?: Trust | null | undefined };
+
+/** The age that a block has now, against a limit or the default. */
+export type AgeOfBlock = (maxAgeMs?: number) => BlockAge;
+
 export type LatestReads = {
-  /** For a response without a proof, whose time is the node's claim. */
+  /** Marks a response without a proof, whose time is the node's claim. */
   readonly reported: <T extends ReportedFreshness>(read: Promise<T>, asking?: Asking) => Promise<T>;
-  /** For a read that takes its time from a verified proof. */
-  readonly proved: <T extends Pick<Freshness, 'blockTimeMs'>>(
+  /** Marks a read that claims to be current. @throws ClientError CLIENT_NODE_BEHIND if its block is too old */
+  readonly current: <T extends Dated>(
     read: Promise<T>,
-    asking?: Asking,
-  ) => Promise<T & Freshness>;
+    judging: Judging,
+  ) => Promise<{ readonly value: T & Freshness; readonly age: AgeOfBlock }>;
+  /** Tells `onStale` about the read that the caller has settled on. */
+  readonly announce: <T extends Freshness>(freshness: T) => T;
 };
 
 /** The key under which a client has its {@link LatestReads}, which are not part of its public type. */
 export const latestKey = Symbol('latest');
 
 type StatusSource = {
+  readonly url: string;
   readonly status: (asking: Asking) => Promise<Status>;
   readonly [latestKey]?: LatestReads;
 };
 
 /** Also accepts a client that a user has written. */
 export function latestOf(client: StatusSource): LatestReads {
-  return client[latestKey] ?? latestReads((asking) => client.status(asking));
+  const node = { url: client.url, proved: nothingProved() };
+  return client[latestKey] ?? latestReads(node, (asking) => client.status(asking));
+}
+
+/** {@link LatestReads.current} for a read that is not repeated. */
+export async function currentRead<T extends Dated>(
+  client: StatusSource,
+  read: Promise<T>,
+  judging: Judging,
+): Promise<T & Freshness> {
+  const { current, announce } = latestOf(client);
+  return announce((await current(read, judging)).value);
+}
+
+/** Under early rules, a resumed development network lags for days. Its proofs can be forged anyway. */
+function stateOf(status: Status | null, trust: Judging['trust']): NodeState {
+  if (status === null) return { kind: 'unknown' };
+  const { sync, reason, rules } = status;
+  if (sync !== 'synced') return { kind: sync, code: plainText(reason?.code ?? sync, 64) };
+  const mayLag = isKnownVersion(rules) && !featuresOf(rules).timeJumps;
+  const isTrusting = !trust || trust.kind === 'dev' || isDevGenesis(trust);
+  return { kind: mayLag && isTrusting ? 'slow-chain' : 'synced' };
 }
 
 export function latestReads(
+  { url, proved }: Pick<Transport, 'url' | 'proved'>,
   askStatus: (asking: Asking) => Promise<Status>,
-  onStale?: (warning: string) => void,
+  { maxAgeMs: ownMs, onStale }: StaleOptions = {},
 ): LatestReads {
   let last: { readonly status: Status | null; readonly at: number } | undefined;
   const recentStatus = async ({ signal }: Asking = {}): Promise<Status | null> => {
@@ -44,7 +89,13 @@ export function latestReads(
       };
     return last.status;
   };
-  const announced = (freshness: Freshness): Freshness => {
+  const freshnessAt = (blockTimeMs: number, node: NodeState): Freshness => {
+    const strict = node.kind === 'slow-chain' ? ({ kind: 'unknown' } as const) : node;
+    const { leftMs, reason } = blockAge(proved.sighting, blockTimeMs, strict);
+    const staleWarning = leftMs > 0 ? null : `the data may be stale: the node ${reason}`;
+    return { blockTimeMs, staleWarning };
+  };
+  const announce: LatestReads['announce'] = (freshness) => {
     if (freshness.staleWarning !== null) onStale?.(freshness.staleWarning);
     return freshness;
   };
@@ -52,22 +103,28 @@ export function latestReads(
   const orUnknown = <T>(read: Promise<T>, asking?: Asking): Promise<T> =>
     read.catch(async (error: unknown) => {
       const status = onStale !== undefined && isNotFound(error) && (await recentStatus(asking));
-      if (status) announced(freshnessOf(status.final.timeMs, status));
+      if (status) announce(freshnessAt(status.final.timeMs, stateOf(status, null)));
       throw error;
     });
   return {
+    announce,
     reported: async (read, asking) => {
       const view = await orUnknown(read, asking);
       const { blockTimeMs, staleWarning } = view;
       if (blockTimeMs === undefined) return view;
       const freshness = staleWarning
         ? { blockTimeMs, staleWarning: plainText(staleWarning, 200) }
-        : freshnessOf(blockTimeMs, null);
-      return { ...view, ...announced(freshness) };
+        : freshnessAt(blockTimeMs, { kind: 'unknown' });
+      return { ...view, ...announce(freshness) };
     },
-    proved: async (read, asking) => {
-      const [value, status] = await Promise.all([orUnknown(read, asking), recentStatus(asking)]);
-      return { ...value, ...announced(freshnessOf(value.blockTimeMs, status)) };
+    current: async (read, judging) => {
+      const [value, status] = await Promise.all([orUnknown(read, judging), recentStatus(judging)]);
+      const { blockTimeMs = status?.final.timeMs ?? 0 } = value;
+      const node = stateOf(status, judging.trust);
+      const age: AgeOfBlock = (maxAgeMs) => blockAge(proved.sighting, blockTimeMs, node, maxAgeMs);
+      const { leftMs, reason } = age(judging.maxAgeMs ?? ownMs);
+      if (!(leftMs > 0)) throw new ClientError({ code: 'CLIENT_NODE_BEHIND', url, reason });
+      return { value: { ...value, ...freshnessAt(blockTimeMs, node) }, age };
     },
   };
 }

@@ -8,12 +8,13 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { type Recent, recent } from '../../../protocol/lru.ts';
 import { type AwakeTimer, awakeTimer, backoffMs, retry } from '../../base/async.ts';
-import { spanText } from '../../base/text.ts';
+import type { BlockSighting } from './block-age.ts';
 import { isBehind } from './error.ts';
 
 export type ProvedState = {
   /** The time of the latest verified block. */
   timeMs: number;
+  sighting: BlockSighting | null;
   /** The highest proved version of each table, by its address. */
   readonly versions: Recent<number>;
 };
@@ -25,12 +26,15 @@ export type AnswerPoint = {
 };
 
 export type Recency = {
-  /** The greatest age of the proving block, by this computer's clock. */
+  /** Replaces the client's limit on the age of the proving block. */
   readonly maxAgeMs?: number | undefined;
   readonly minVersion?: number | undefined;
   /** The read names this version, so it needs no later one. */
   readonly at?: number | undefined;
 };
+
+/** For a read that claims nothing about the present, such as one that only prepares a write. */
+export const anyAge: Recency = { maxAgeMs: Infinity };
 
 /** The time alone protects the tables that a client has not used for longest. */
 const tableCountMax = 4_096;
@@ -38,7 +42,7 @@ const tableCountMax = 4_096;
 const catchUpMs = { all: 10_000, firstPause: 100, longestPause: 1_000 };
 
 export function nothingProved(): ProvedState {
-  return { timeMs: 0, versions: recent(tableCountMax) };
+  return { timeMs: 0, sighting: null, versions: recent(tableCountMax) };
 }
 
 export function noteVersion({ versions }: ProvedState, table: Uint8Array, version: number): void {
@@ -52,16 +56,16 @@ export type LagCheck = (found: AnswerPoint) => string | null;
 export function lagCheck(
   proved: ProvedState,
   table: Uint8Array | null,
-  { maxAgeMs = Infinity, minVersion = 0, at }: Recency,
+  { minVersion = 0, at }: Recency,
 ): LagCheck {
   const provedVersion = (table && proved.versions.get(hex(table))) ?? 0;
   const neededVersion = Math.max(minVersion, Math.min(provedVersion, at ?? Infinity));
   const neededMs = at === undefined ? proved.timeMs : 0;
   return ({ version = Infinity, timeMs = Infinity }) => {
-    const ageMs = Date.now() - timeMs;
     if (version < neededVersion) return `serves version ${version}, but ${neededVersion} is needed`;
-    if (timeMs < neededMs) return 'serves an earlier block than this client has already verified';
-    return ageMs > maxAgeMs ? `serves a block that is ${spanText(ageMs)} old` : null;
+    return timeMs < neededMs
+      ? 'serves an earlier block than this client has already verified'
+      : null;
   };
 }
 

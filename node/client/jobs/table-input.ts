@@ -32,8 +32,6 @@ export async function openInputTables(
       emit({ kind: 'warning', text: `${text}, so its only column is key` });
     }
     emit({ kind: 'note', isRoutine: true, text: `${versionText(version)}, root ${version.root}` });
-    if (requested === undefined && version.staleWarning !== null)
-      emit({ kind: 'warning', text: `${versionText(version)}: ${version.staleWarning}` });
     versions.push(version);
   }
   return { versions, proof: saveVersions(versions) };

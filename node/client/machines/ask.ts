@@ -22,8 +22,9 @@ import {
   type StepDeps,
   type StepRun,
 } from '../../verifier/answer-step.ts';
+import { noteProved } from '../http/any-node.ts';
 import type { Client } from '../http/http.ts';
-import { latestOf } from '../http/latest.ts';
+import { currentRead } from '../http/latest.ts';
 
 /** Maximum runs of a step: one per entry that it may read, plus a few in case the state changes. */
 const runCountMax = 64;
@@ -51,10 +52,9 @@ export async function askMachine(
   message: Message,
   deps: AskDeps,
 ): Promise<AskOutcome> {
-  const { isRead, leastHeight, ...asked } = await latestOf(node).proved(
-    provedAnswer(node, message, deps),
-    deps,
-  );
+  const answer = await provedAnswer(node, message, deps);
+  noteProved(node, answer.blockTimeMs);
+  const { isRead, leastHeight, ...asked } = await currentRead(node, Promise.resolve(answer), deps);
   return { asked, isRead, leastHeight };
 }
 

@@ -11,6 +11,7 @@ import { orderKeys, orderStore } from '../../../protocol/ledger/tables/order-sto
 import { tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { poll } from '../../base/async.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { anyAge } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { checkOptions } from '../options.ts';
 import { provedRow } from '../tables/read/read.ts';
@@ -97,14 +98,14 @@ async function followMarker<Reply>(
   table: Uint8Array,
   request: SignedRequest,
 ): Promise<RequestOutcome<Reply>> {
-  const first = (await provedRow(session, table, '-')).head;
+  const first = (await provedRow(session, table, '-', anyAge)).head;
   const scope = first.format === 2 ? { table: hex(table), createdMs: first.createdMs } : null;
   if (scope === null || !(await isSignedFor(scope, request))) return unknown('other-table');
   const markerKey = markerKeyOf(scope, request);
   const { deadlineMs } = request.message.signed;
   let decisive: number | null = null;
   const check = async (): Promise<RequestOutcome<Reply> | undefined> => {
-    const { head, text, proof, blockTimeMs } = await provedRow(session, table, markerKey);
+    const { head, text, proof, blockTimeMs } = await provedRow(session, table, markerKey, anyAge);
     if (head.format === 1 || head.createdMs !== scope.createdMs) return unknown('other-table');
     const proved = { markerKey, version: head.version, proof };
     if (text !== null) return { ...outcomeIn<Reply>(text), ...proved };

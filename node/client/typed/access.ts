@@ -4,6 +4,7 @@ import type { WatchedSpan } from '../../api-schema/watched-spans.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { TableBatch, TableMessage } from '../../verifier/tables/batch.ts';
+import type { AgeOfBlock } from '../http/latest.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { RequestScope, SignedRequest } from '../requests/request.ts';
 import type { TrieOpener } from '../tables/read/version-reader.ts';
@@ -14,7 +15,7 @@ import type { WriteOutcome, WriterSendOptions } from '../tables/writer/writer.ts
 
 /** How recent the version of a read must be. */
 export type RecencyOptions = {
-  /** The greatest age of the proving block, by this computer's clock. */
+  /** The greatest age of the proving block, by your clock. Default: that of the client. */
   readonly maxAgeMs?: number | undefined;
   readonly minVersion?: number | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -39,9 +40,9 @@ export type OpenedVersion = ReadPoint & {
   readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
   /** The same for two versions that have the same program. */
   readonly programId: string | object;
-  /** True for a table in memory, whose version is the latest whatever its time. */
-  readonly isCurrent: boolean;
-  /** Resolves when a span or the program may differ from this version. That is a hint, and proves nothing. */
+  /** How long ago this version was known to be the latest. */
+  readonly age: AgeOfBlock;
+  /** Resolves when a span or the program may differ from this version. That is a hint, and proves nothing. Rejects if there are no hints. */
   readonly awaitChange: (spans: readonly WatchedSpan[], signal: AbortSignal) => Promise<void>;
   /** Tells a watcher that the answer depends only on these of the queries that were opened. */
   readonly narrowReads?: (used: readonly TrieQuery[]) => void;

@@ -3,7 +3,7 @@
  *
  * A *watcher* has a read, its last outcome, and the spans that it has read (`read-set.ts`). All watchers of a
  * client share one loop. Each *round* proves the latest version, compares the spans with it, and repeats only
- * the reads whose spans or program differ.
+ * the reads whose spans or program differ. A query also sees the time, so only a new run renews its answer.
  *
  * Between rounds, one request waits for the node's hint that something has changed. A hint only starts a round
  * early. Rounds also run without one, and only a round makes an answer fresh. Each consumer decides by its own
@@ -17,6 +17,8 @@ import { backoffMs, mapLimit, wait, withTimeout } from '../../base/async.ts';
 import { spanText } from '../../base/text.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import type { BlockAge } from '../http/block-age.ts';
+import { anyAge } from '../http/proved.ts';
 import type { OpenedVersion, ReadPoint, TableAccess } from './access.ts';
 import {
   distinctSpans,
@@ -39,7 +41,11 @@ export type LiveOptions = {
  * A verified answer of a watcher. `version` and `timeMs` are those of its last proof. If the read is refused or
  * fails, the answer has an `error` instead of a value, and the watcher continues.
  */
-export type LiveAnswer<Value> = ReadPoint & { readonly isStale: boolean } & (
+export type LiveAnswer<Value> = ReadPoint & {
+  readonly isStale: boolean;
+  /** Only a stale answer has it. Its code is TABLE_READ_STALE, and its `cause` is the last failure, if any. */
+  readonly staleCause?: TableError;
+} & (
     | { readonly value: Value; readonly error: null }
     | { readonly value: undefined; readonly error: TableError }
   );
@@ -47,21 +53,24 @@ export type LiveAnswer<Value> = ReadPoint & { readonly isStale: boolean } & (
 export type WatchRead = (
   read: RepeatableRead,
   options?: LiveOptions,
+  traits?: { readonly seesTime: boolean },
 ) => AsyncIterable<LiveAnswer<unknown>>;
 
 const ageLimitsMs = { min: 1_000, max: 3_600_000 };
 /** The pause after a round that has failed or has found only an old block, and the longest after false hints. */
 const retryMs = 1_000;
 const falseHintPauseMs = 50;
-/** A browser has six connections to a node. One waits for hints, and one is left for the page. */
+/** Timers stand still while a computer sleeps, so a wait is cut into pieces of this length. */
+const clockCheckMs = 1_000;
+/** A browser has six connections to a node, so more reads would only wait. */
 const concurrentReadCount = 4;
 
 type Watcher = {
   readonly read: RepeatableRead;
-  readonly maxAgeMs: number;
-  last: (RecordedRead & ReadPoint) | null;
-  /** The time of the last proof by this computer's clock, or of the watcher's start. */
-  freshMs: number;
+  readonly seesTime: boolean;
+  readonly maxAgeMs: number | undefined;
+  readonly startedMs: number;
+  last: (RecordedRead & Pick<OpenedVersion, 'version' | 'timeMs' | 'age'>) | null;
   /** Why the last round has not confirmed the answer. */
   failure: unknown;
   /** Tells the consumer to look again. */
@@ -79,13 +88,30 @@ function wakeUp(): { readonly promise: Promise<void>; readonly resolve: () => vo
 const isMistake = (failure: unknown): boolean =>
   failure !== null && !(failure instanceof ProtocolError);
 
+const isSameSpans = (a: RecordedRead, b: RecordedRead): boolean =>
+  a === b || JSON.stringify(a.spans) === JSON.stringify(b.spans);
+
+/** Before its first proof, a watcher is as old as its wait. */
+function ageOf({ last, maxAgeMs, startedMs }: Watcher): BlockAge {
+  if (last !== null) return last.age(maxAgeMs);
+  const limitMs = maxAgeMs ?? stallMs;
+  const reason = `has proved no answer within ${spanText(limitMs)}`;
+  return { limitMs, leftMs: startedMs + limitMs - Date.now(), reason };
+}
+
+/** The time until a watcher's proof has this share of its permitted age. Half leaves time for other nodes. */
+function dueInMs(watcher: Watcher, share = 1 / 2): number {
+  const { leftMs, limitMs } = ageOf(watcher);
+  return leftMs - limitMs * (1 - share);
+}
+
 /** Returns whether any watcher has run again or has recovered, so that other spans need hints. */
 async function refresh(
   access: TableAccess,
   opened: OpenedVersion,
   watchers: readonly Watcher[],
 ): Promise<boolean> {
-  const { version, timeMs, programId } = opened;
+  const { version, timeMs, programId, age } = opened;
   const spans = watchers.flatMap(({ last }) => (last && last.version < version ? last.spans : []));
   const view = spans.length === 0 ? null : await opened.open(spans.map(queryOfSpan));
   let hasNews = false;
@@ -94,13 +120,12 @@ async function refresh(
     const holds =
       last?.programId === programId &&
       (last.version === version || last.spans.every((span) => isUnchanged(view!, span)));
+    const hasOldTime = watcher.seesTime && last?.timeMs !== timeMs;
     try {
-      const recorded = holds ? last : await recordRead(access, opened, watcher.read);
-      hasNews ||= !holds || watcher.failure !== null;
-      watcher.last = { ...recorded, version, timeMs };
-      // If this computer's clock is behind, the same block must not count as new again and again.
-      if (opened.isCurrent) watcher.freshMs = Date.now();
-      else if (timeMs !== last?.timeMs) watcher.freshMs = Math.min(timeMs, Date.now());
+      const mustRun = !holds || (hasOldTime && dueInMs(watcher, 1 / 4) <= 0);
+      const recorded = mustRun ? await recordRead(access, opened, watcher.read) : last;
+      hasNews ||= !holds || !isSameSpans(recorded, last) || watcher.failure !== null;
+      if (mustRun || !hasOldTime) watcher.last = { ...recorded, version, timeMs, age };
       watcher.failure = null;
     } catch (error) {
       watcher.failure = error;
@@ -123,9 +148,13 @@ async function awaitHint(
   await opened.awaitChange(isTooMany ? await withDigests(opened, [allPaths]) : spans, signal);
 }
 
-/** The time until a watcher's proof has half of its permitted age, which leaves time for other nodes. */
-function dueInMs({ freshMs, maxAgeMs }: Watcher): number {
-  return freshMs + maxAgeMs / 2 - Date.now();
+/** Waits until a watcher needs a new proof, or until the promise resolves. */
+async function untilDue(watchers: ReadonlySet<Watcher>, woken: Promise<void>): Promise<void> {
+  for (let leastMs = retryMs / 4; ; leastMs = 0) {
+    const dueMs = [...watchers].reduce((ms, one) => Math.min(ms, dueInMs(one)), clockCheckMs);
+    const pauseMs = Math.max(dueMs, leastMs);
+    if (pauseMs <= 0 || (await withTimeout(woken, pauseMs, () => 'late')) !== 'late') return;
+  }
 }
 
 type RoundLoop = { readonly wake: () => void; readonly stop: () => void };
@@ -156,7 +185,7 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
     woken.resolve();
   };
   const round = async (): Promise<void> => {
-    const opened = withSharedView(await access.latest({ signal, minVersion }));
+    const opened = withSharedView(await access.latest({ ...anyAge, signal, minVersion }));
     minVersion = opened.version;
     // This round also serves the watchers that have started meanwhile.
     woken = wakeUp();
@@ -176,11 +205,12 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
       });
       if (signal.aborted) return;
       const all = [...watchers];
-      const dueMs = all.reduce((ms, watcher) => Math.min(ms, dueInMs(watcher)), Infinity);
-      if (dueMs <= 0) access.preferNextNode();
-      const hasFailed = all.some(({ failure }) => failure !== null);
-      const pauseMs = hasFailed || dueMs <= 0 ? retryMs : Math.max(dueMs, retryMs / 4);
-      await withTimeout(woken.promise, pauseMs, () => undefined);
+      const isOverdue = all.some((watcher) => dueInMs(watcher) <= 0);
+      if (isOverdue) access.preferNextNode();
+      const mustRetry = isOverdue || all.some(({ failure }) => failure !== null);
+      await (mustRetry
+        ? withTimeout(woken.promise, retryMs, () => undefined)
+        : untilDue(watchers, woken.promise));
     }
   };
   void run();
@@ -194,11 +224,19 @@ function startRounds(access: TableAccess, watchers: ReadonlySet<Watcher>): Round
   };
 }
 
-function noAnswer({ maxAgeMs, failure }: Watcher): LiveAnswer<unknown> {
-  const reason = failure instanceof Error ? `: ${failure.message}` : '';
-  const message = `no node has proved an answer within ${spanText(maxAgeMs)}${reason}`;
-  const error = new TableError('TABLE_READ_STALE', message, {}, { cause: failure ?? undefined });
-  return { value: undefined, error, version: 0, timeMs: 0, isStale: true };
+function staleError({ failure }: Watcher, { reason, limitMs }: BlockAge): TableError {
+  const message =
+    failure instanceof Error
+      ? `no node has proved an answer within ${spanText(limitMs)}: ${failure.message}`
+      : `the node ${reason}`;
+  return new TableError('TABLE_READ_STALE', message, {}, { cause: failure ?? undefined });
+}
+
+function answerOf({ last }: Watcher, staleCause: TableError | null): LiveAnswer<unknown> {
+  const mark = staleCause === null ? { isStale: false } : { isStale: true, staleCause };
+  if (last === null)
+    return { value: undefined, error: staleCause!, version: 0, timeMs: 0, ...mark };
+  return { ...last.outcome, version: last.version, timeMs: last.timeMs, ...mark };
 }
 
 /** Looks at the watcher only when the consumer asks, so a slow consumer skips answers. */
@@ -206,23 +244,27 @@ async function* answersOf(
   watcher: Watcher,
   signal: AbortSignal,
 ): AsyncGenerator<LiveAnswer<unknown>, void> {
-  let shown = { text: '', isStale: false };
+  let shown = { text: '', staleCode: null as string | null };
   while (!signal.aborted) {
     const { last, failure } = watcher;
     if (isMistake(failure)) throw failure;
-    const leftMs = watcher.freshMs + watcher.maxAgeMs - Date.now();
-    const isStale = leftMs <= 0;
+    const age = ageOf(watcher);
+    const code = failure instanceof ProtocolError ? failure.code : '';
+    // No node can help a computer that cannot run the query, as under a content security policy.
+    const cannotRun = last === null && code === 'TABLE_NOT_RUN';
+    const staleCode = age.leftMs <= 0 || cannotRun ? code : null;
     const text = last?.text ?? '';
-    if (text !== shown.text || isStale !== shown.isStale) {
-      shown = { text, isStale };
-      yield last === null
-        ? noAnswer(watcher)
-        : { ...last.outcome, version: last.version, timeMs: last.timeMs, isStale };
+    const isNew = text !== shown.text || staleCode !== shown.staleCode;
+    if (isNew && (last !== null || staleCode !== null)) {
+      shown = { text, staleCode };
+      const cause = cannotRun ? (failure as TableError) : staleError(watcher, age);
+      yield answerOf(watcher, staleCode === null ? null : cause);
       continue;
     }
     const woken = wakeUp();
     watcher.wake = woken.resolve;
-    await (isStale ? woken.promise : withTimeout(woken.promise, leftMs, () => undefined));
+    const pauseMs = age.leftMs > 0 ? Math.min(age.leftMs, clockCheckMs) : clockCheckMs;
+    await withTimeout(woken.promise, pauseMs, () => undefined);
   }
 }
 
@@ -230,11 +272,11 @@ async function* answersOf(
 export function liveReads(access: TableAccess, closed: AbortSignal): WatchRead {
   const watchers = new Set<Watcher>();
   let loop: RoundLoop | null = null;
-  const start = (read: RepeatableRead, { maxAgeMs = stallMs, signal: own }: LiveOptions) => {
+  const start = (terms: Pick<Watcher, 'read' | 'seesTime' | 'maxAgeMs'>, own?: AbortSignal) => {
     const returned = new AbortController();
     const signal = AbortSignal.any([closed, returned.signal, ...(own ? [own] : [])]);
-    const freshMs = Date.now();
-    const watcher: Watcher = { read, maxAgeMs, last: null, freshMs, failure: null, wake: () => {} };
+    const startedMs = Date.now();
+    const watcher: Watcher = { ...terms, startedMs, last: null, failure: null, wake: () => {} };
     signal.addEventListener('abort', () => {
       watchers.delete(watcher);
       watcher.wake();
@@ -256,12 +298,15 @@ export function liveReads(access: TableAccess, closed: AbortSignal): WatchRead {
     const next = () => answers.next().catch((error) => end().then(() => Promise.reject(error)));
     return { next, return: end };
   };
-  return (read, options = {}) => {
+  return (read, options = {}, { seesTime } = { seesTime: false }) => {
     checkFields('a watcher', options, ['maxAgeMs', 'signal']);
-    const { maxAgeMs = stallMs, signal }: LiveOptions = options;
+    const { maxAgeMs, signal }: LiveOptions = options;
     const { min, max } = ageLimitsMs;
     const isAge = typeof maxAgeMs === 'number' && maxAgeMs >= min && maxAgeMs <= max;
-    demand(isAge, `the maxAgeMs of a watcher must be a number from ${min} to ${max}`);
-    return { [Symbol.asyncIterator]: () => start(read, { maxAgeMs, signal }) };
+    demand(
+      isAge || maxAgeMs === undefined,
+      `the maxAgeMs of a watcher must be a number from ${min} to ${max}`,
+    );
+    return { [Symbol.asyncIterator]: () => start({ read, seesTime, maxAgeMs }, signal) };
   };
 }

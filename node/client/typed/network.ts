@@ -9,7 +9,7 @@ import { carriedOutline } from '../../program/outline-section.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { mismatch } from '../http/blob-transfer.ts';
 import { ApiError, isBehind } from '../http/error.ts';
-import type { Recency } from '../http/proved.ts';
+import { anyAge, type Recency } from '../http/proved.ts';
 import { nodeListOf } from '../http/transport.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { checkedAnswer } from '../tables/endpoints.ts';
@@ -23,6 +23,7 @@ import { fetchProgram, programOf } from '../tables/write/entry.ts';
 import { writerDeps } from '../tables/writer/deps.ts';
 import { openWriter } from '../tables/writer/writer.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
+import { holdRequest } from './held-requests.ts';
 
 /** The pause before a node that has too many watchers is asked again. */
 const watchLimitPauseMs = 10_000;
@@ -118,14 +119,13 @@ async function openRows(
     runtime: async () => definitionRuntime((await installed()).bytes),
     carriedOutline: async () => carriedOutline((await installed()).bytes),
     programId: program === null ? '' : hex(program),
-    isCurrent: false,
+    age: latest.age,
     awaitChange: async (spans, signal) => {
       if (program === null) throw noDefinition(name);
-      await awaitNotice(withSignal(session, signal), table, {
-        version: head.version,
-        program,
-        spans,
-      });
+      const request = { version: head.version, program, spans };
+      await holdRequest(session.node.url, signal, (own) =>
+        awaitNotice(withSignal(session, own), table, request),
+      );
     },
     withProgram: async (use) => {
       const { bytes } = await installed();
@@ -147,7 +147,7 @@ export async function networkAccess(
   fuel?: bigint,
 ): Promise<TableAccess> {
   // A plain program could give a meaning of its own to the messages of a definition.
-  await (await openLatest(session, table, {})).withProgram(async () => undefined);
+  await (await openLatest(session, table, anyAge)).withProgram(async () => undefined);
   return accessThrough(openLatest, session, table, fuel);
 }
 

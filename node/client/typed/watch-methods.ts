@@ -13,7 +13,9 @@ export function queryWatchers(live: WatchRead, key: string, rows: DataDeclaratio
   const watch = (query: unknown, options?: LiveOptions) => {
     // A copy, because the caller may change its object before the next run.
     const message = JSON.parse(checkedValue({ query }, key, null));
-    return live(async (at) => (await askProgram(at, { key, message }, {}, rows)).value, options);
+    const read = async (at: TableAccess) =>
+      (await askProgram(at, { key, message }, {}, rows)).value;
+    return live(read, options, { seesTime: true });
   };
   return { watch: taking(2, 'watch', watch) };
 }

@@ -43,7 +43,7 @@ def read_range(
     checked_key(start)
     if limit is not None and not (type(limit) is int and 1 <= limit <= ROW_COUNT_MAX):
         raise TableError("TABLE_RANGE", f"the limit of a range is from 1 to {ROW_COUNT_MAX}")
-    head = head or reader.head()
+    head = head or reader.head(reader.current())
     separator = getattr(head.value, "separator", None)
     if separator is None:
         raise TableError("TABLE_NO_SEPARATOR", "a range needs a table with a separator")

@@ -10,7 +10,9 @@ from ..checker.audit import StateProof, Untold, audited
 from ..checker.proofs import uint64
 from ..checker.table import audited_table, checked_policy, proved_entry
 from ..checker.values import types
+from ..errors import AnwansiError
 from ..signatures import signed_by
+from .block_age import BlockAges
 from .errors import ApiError, ClientError, TableError, wrong_answer
 from .node import BEHIND_CODE, Node, Source, staleness
 
@@ -45,7 +47,7 @@ class Entry:
 
 
 # Says why an entry is too old for a read, or returns None.
-Lag = Callable[[Entry], str | None]
+Lag = Callable[[Node, Entry], str | None]
 
 
 @dataclass(frozen=True)
@@ -54,6 +56,7 @@ class Reader:
     trust: Any
     network: bytes
     table: bytes
+    ages: BlockAges = field(default_factory=BlockAges)
     # The runtime of each program that the table has had, by its content id.
     runtimes: dict[bytes, int] = field(default_factory=dict)
 
@@ -67,6 +70,13 @@ class Reader:
             if error.code == "API_TABLE_UNKNOWN":
                 raise self._unknown() from error
             raise
+
+    def current(self, max_age_ms: float | None = None) -> Lag:
+        """Rejects an old block, for a read that claims to be current."""
+        limit_ms = self.ages.max_age_ms if max_age_ms is None else max_age_ms
+        return lambda node, entry: self.ages.why_stale(
+            entry.time_ms, status_or_empty(node) if limit_ms is None else {}, limit_ms
+        )
 
     def head(self, lag_of: Lag | None = None) -> Entry:
         entry = self.entry(b"table/" + self.table, lag_of)
@@ -90,7 +100,7 @@ class Reader:
                 raise wrong_answer("a proof of another row")
             return Entry(proof, proof.state, data)
 
-        found = self._latest(attempt)
+        found = self._latest(attempt, self.current())
         [(_, value)] = found.value.rows
         return json.loads(value or "null"), replace(found, value=found.value.entry)
 
@@ -150,6 +160,7 @@ class Reader:
             raise wrong_answer("a proof that is not the receipt of an order")
         receipt = Entry(proof.value, proof.state, data)
         self.node.latest_block(receipt.block)
+        self.ages.note(receipt.time_ms)
         return receipt
 
     def _latest(self, prove: Callable[[Node], Entry], lag_of: Lag | None = None) -> Entry:
@@ -160,7 +171,8 @@ class Reader:
         def attempt(node: Node) -> Entry:
             if (entry := prove(node)).block < needed:
                 raise ClientError(BEHIND_CODE, f"{node.url} lacks a block that was verified before")
-            if lag_of is not None and (lag := lag_of(entry)) is not None:
+            self.ages.note(entry.time_ms)
+            if lag_of is not None and (lag := lag_of(node, entry)) is not None:
                 raise ClientError(BEHIND_CODE, f"{node.url} serves {lag}")
             return entry
 
@@ -184,6 +196,13 @@ class Reader:
     def _unknown(self) -> TableError:
         reason = f"the node lacks the table {self.table.hex()}, or is in another network"
         return TableError("TABLE_UNKNOWN", reason)
+
+
+def status_or_empty(node: Source) -> dict[str, Any]:
+    try:
+        return node.view("/v1/status")
+    except AnwansiError:
+        return {}
 
 
 def _staleness_of(entry: Entry) -> float:

@@ -4,7 +4,6 @@ import re
 import secrets
 import time
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
@@ -13,21 +12,21 @@ from typing import Any, Literal
 
 from ..checker.proofs import are_dev_seats, tagged
 from ..checker.values import Refused, types
-from ..errors import AnwansiError
 from ..trust import Trust
 from .batch import Message, checked_key, encode_batch, is_text
+from .block_age import BlockAges
 from .calls import Called, reply_of
 from .errors import ClientError, TableError, demand
 from .events import Event, EventPage, read_events
 from .ids import START_MARGIN_MS, IdWrite, now_ms
 from .indexes import CollectionRow, IndexPage, checked_name, read_page, read_row
 from .keys import Account, CheckedSigner, Signer, read_account, read_token
-from .node import STALE_MS, Node, code_in
+from .node import Node
 from .node_list import ListedNode, NodeList
 from .outcomes import Applied
 from .programs import entries_of, fetch_program, is_definition
 from .ranges import read_range
-from .reader import Entry, Reader
+from .reader import Entry, Reader, status_or_empty
 from .transaction import MESSAGE_FUEL_MAX, Write
 from .versions import no_definition, open_latest
 
@@ -72,6 +71,8 @@ class Client:
 
     `url` can be a list of nodes, each a URL or a dict with `url` and its own `token_file`. The
     client then moves on from a node that is down, behind or lying.
+
+    A read fails if its block is over 20 s old. `max_age_ms` sets another limit, by your clock.
     """
 
     def __init__(
@@ -84,6 +85,7 @@ class Client:
         timeout: float = 30,
         ssl_context: SSLContext | None = None,
         signer: Signer | None = None,
+        max_age_ms: float | None = None,
         allow_http_token: bool = False,
     ) -> None:
         _check_seconds(timeout)
@@ -100,6 +102,7 @@ class Client:
         # With a trust file, the node is not asked: its failure would not say `may_be_applied`.
         self._network = self._trust.network or self._node.ask(_dev_network)
         self._is_dev = self._trust.network is None or are_dev_seats(self._trust.checkpoint["seats"])
+        self._ages = BlockAges(self._is_dev, max_age_ms)
         if self._account is None and self._is_dev:
             self._account = Account(tagged("dev", "account", 0))
 
@@ -131,7 +134,9 @@ class Table:
     def __init__(self, client: Client, address: bytes) -> None:
         self.address = address.hex()
         self._client = client
-        self._reader = Reader(client._node, client._trust.checkpoint, client._network, address)
+        self._reader = Reader(
+            client._node, client._trust.checkpoint, client._network, address, client._ages
+        )
         self._programs: dict[bytes, tuple[str, ...]] = {}
         self._has_definition = False
 
@@ -287,13 +292,11 @@ class Table:
         self._has_definition = True
 
     def _read_fields(self, head: Entry) -> dict[str, Any]:
-        age_ms = now_ms() - head.time_ms
-        causes = [f"its block is {age_ms // 1_000} s old"] if age_ms > STALE_MS else []
-        with suppress(AnwansiError):
-            status = self._reader.node.view("/v1/status")
-            if status.get("sync") != "synced":
-                causes.append(f"the node is not current ({code_in(status.get('reason'))})")
-        warning = f"the data may be stale: {', and '.join(causes)}" if causes else None
+        ages, reason = self._reader.ages, None
+        # By default, an old block has already failed the read.
+        if ages.max_age_ms is not None:
+            reason = ages.why_stale(head.time_ms, status_or_empty(self._reader.node))
+        warning = reason and f"the data may be stale: the node serves {reason}"
         return {
             "version": head.value.version,
             "block_time_ms": head.time_ms,

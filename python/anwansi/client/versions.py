@@ -5,8 +5,7 @@ from typing import Any
 
 from ..checker.table import proved_entry
 from .errors import ClientError, TableError, demand
-from .ids import now_ms
-from .node import BEHIND_CODE
+from .node import BEHIND_CODE, Node
 from .programs import fetch_runtime
 from .ranges import read_range, read_rows
 from .reader import Entry, Reader
@@ -50,14 +49,12 @@ def open_latest(reader: Reader, max_age_ms: float | None, min_version: int) -> O
         is_valid = isinstance(bound, int | float) and bound >= 0
         demand(is_valid, "max_age_ms and min_version must be numbers from 0")
 
-    def lag_of(entry: Entry) -> str | None:
+    def lag_of(node: Node, entry: Entry) -> str | None:
         # `head` reports a table that does not exist.
         version = proved_entry(entry.state, "table")[1].version if entry.value else min_version
         if version < min_version:
             return f"version {version}, but {min_version} is needed"
-        age_ms = now_ms() - entry.time_ms
-        is_old = max_age_ms is not None and age_ms > max_age_ms
-        return f"a block that is {age_ms} ms old" if is_old else None
+        return reader.current(max_age_ms)(node, entry)
 
     try:
         head = reader.head(lag_of)

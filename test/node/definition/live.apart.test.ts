@@ -7,6 +7,11 @@ import { memoryTable } from '../../../node/authoring/memory-table/memory-table.t
 import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
 import { abortable, fired } from '../../../node/base/async.ts';
 import { defineTable } from '../../../node/client/definition-entry.ts';
+import {
+  type BlockSighting,
+  blockAge,
+  sightingAfter,
+} from '../../../node/client/http/block-age.ts';
 import type { OpenedVersion, TableAccess } from '../../../node/client/typed/access.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
@@ -32,16 +37,19 @@ async function scene() {
     spans: 0,
   };
   let last: OpenedVersion;
+  let sighting: BlockSighting | null = null;
   const latest: TableAccess['latest'] = async (recency) => {
     node.proofs++;
     if (node.is === 'silent') await abortable(new Promise(() => {}), recency.signal!);
     if (node.is === 'down') throw new TableError('TABLE_UNKNOWN', 'down');
     if (node.is === 'frozen') return last;
     const opened = await access.latest(recency);
+    const timeMs = Date.now() + node.clockMs;
+    sighting = sightingAfter(sighting, timeMs);
     last = {
       ...opened,
-      timeMs: Date.now() + node.clockMs,
-      isCurrent: false,
+      timeMs,
+      age: (maxAgeMs) => blockAge(sighting, timeMs, { kind: 'synced' }, maxAgeMs),
       withProgram: (use) => {
         node.runs++;
         return opened.withProgram(use);
@@ -80,10 +88,10 @@ test('queries, rows, lists and counters of a table in memory are live', async ()
   await shop.$close();
 });
 
-test('a query runs again only for what it has read, and an equal answer is not yielded', async () => {
+test('between renewals, a query runs again only for what it has read, and an equal answer is not yielded', async () => {
   const { shop, node } = await scene();
   await shop.put({ ama: { ...north(1), friend: 'bo' } });
-  const friend = answersOf(shop.friendBalance.watch('ama'));
+  const friend = answersOf(shop.friendBalance.watch('ama', { maxAgeMs: 3_600_000 }));
   expect(await friend.value()).toBe(2);
   const next = friend.value();
   // The first run reads `nobody`, because it has not fetched `ama` yet.
@@ -138,15 +146,16 @@ test('after any writes, a watched list equals a new read', async () => {
   await fc.assert(property, { numRuns: 25 });
 });
 
-test('a new program runs the query again, but the time alone does not', async () => {
+test('the time and a new program each run a query again', async () => {
   const shop = await memoryTable(definition, { program: null, timeMs: 5 });
   const time = answersOf(shop.time.watch());
   expect(await time.value()).toBe(5);
   const next = time.value();
   shop.$clock.timeMs = 6;
-  await pass(60_000);
+  await pass(10_000);
+  expect(await next).toBe(6);
   await shop.$install(defineTable(data, { ...operations, time: data.query(() => -1) }));
-  expect(await next).toBe(-1);
+  expect(await time.value()).toBe(-1);
   await shop.$close();
 });
 
@@ -193,6 +202,7 @@ test.each([
   ['down', 0],
   ['frozen', 0],
   ['frozen', 3_600_000],
+  ['frozen', -40_000],
 ] as const)('with a %s node and a clock %i ms behind, the answer becomes stale', async (is, ms) => {
   const { shop, node } = await scene();
   node.clockMs = ms;
@@ -204,14 +214,34 @@ test.each([
   await pass(19_999);
   expect(yielded).not.toHaveBeenCalled();
   await pass(1);
-  expect(yielded).toHaveBeenCalledWith({ ...first, isStale: true });
+  const message = expect.stringMatching(is === 'down' ? /: down$/ : /20 s old$/);
+  const staleCause = expect.objectContaining({ code: 'TABLE_READ_STALE', message });
+  expect(yielded).toHaveBeenCalledWith({ ...first, isStale: true, staleCause });
   node.is = 'honest';
   if (is !== 'silent') {
     await pass(1_000);
     expect(await row.next()).toMatchObject({ value: 1, isStale: false });
-    expect(node.runs).toBe(1);
   }
   await shop.$close();
+});
+
+test.each([
+  ['silent', true],
+  ['honest', false],
+] as const)('a second after a long sleep, with a %s node, isStale is %s', async (is, isStale) => {
+  const { shop, node } = await scene();
+  const marks: boolean[] = [];
+  const answers = shop.$rows.accounts.watch('ama', { maxAgeMs: 3_600_000 });
+  const following = (async () => {
+    for await (const answer of answers) marks.push(answer.isStale);
+  })();
+  await pass(1_000);
+  node.is = is;
+  vi.setSystemTime(Date.now() + 8 * 3_600_000);
+  await pass(1_000);
+  expect([marks[0], marks.at(-1)]).toEqual([false, isStale]);
+  await shop.$close();
+  await following;
 });
 
 test('a watcher that gets no first answer reports why, and recovers', async () => {
@@ -241,13 +271,13 @@ test('the regular proof finds a change that the node has withheld', async () => 
 });
 
 test.each(['noisy', 'old'] as const)(
-  'a %s node causes no run, and about one proof a second',
+  'a %s node causes only the runs of renewals, and about one proof a second',
   async (is) => {
     const { shop, node } = await scene();
     node.is = is;
     await answersOf(shop.balance.watch({ id: 'ama' })).next();
     await pass(60_000);
-    expect(node.runs).toBe(1);
+    expect(node.runs).toBeLessThanOrEqual(13);
     expect(node.proofs).toBeGreaterThan(55);
     expect(node.proofs).toBeLessThan(70);
     await shop.$close();
@@ -257,7 +287,7 @@ test.each(['noisy', 'old'] as const)(
 test('a watcher that has recovered without a run gets hints again', async () => {
   const { shop, node } = await scene();
   node.is = 'noisy';
-  const row = answersOf(shop.balance.watch({ id: 'ama' }));
+  const row = answersOf(shop.balance.watch({ id: 'ama' }, { maxAgeMs: 3_600_000 }));
   await row.next();
   await pass(5_000);
   // A round fails while the client pauses after a false hint.

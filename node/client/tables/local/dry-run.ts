@@ -17,7 +17,7 @@ import { TableHostError } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { type ChangedRows, firstChanges } from '../read/changed-rows.ts';
-import { provedHead, refusalsIn, type TableRefusal } from '../read/read.ts';
+import { provedRow, refusalsIn, type TableRefusal } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 import { limitsOf, nameOfBatch } from '../write/bulk.ts';
 import { checkFitsOneOrder, checkInstallable, entryFor, knownProgram } from '../write/entry.ts';
@@ -67,7 +67,7 @@ export async function dryRunBatch(
   options: DryRunOptions & GuardedOptions,
 ): Promise<DryRunResult> {
   const each = checkedRequest(batch, options);
-  const current = await provedHead(given, table);
+  const current = (await provedRow(given, table, '-')).head;
   if (current.version !== (options.expected ?? current.version))
     throw new TableError('TABLE_VERSION', `the table is at version ${current.version}`);
   if (options.program !== undefined) checkAccepted(given, current, options);

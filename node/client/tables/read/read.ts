@@ -28,8 +28,8 @@ import { checkedKey } from '../../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import { provedBy } from '../../http/any-node.ts';
 import { ApiError } from '../../http/error.ts';
-import { latestOf } from '../../http/latest.ts';
-import { type AnswerPoint, lagCheck, type Recency } from '../../http/proved.ts';
+import { currentRead, latestOf } from '../../http/latest.ts';
+import { type AnswerPoint, anyAge, lagCheck, type Recency } from '../../http/proved.ts';
 import { checkedAnswer } from '../endpoints.ts';
 import { noteProvedVersion, readLatest } from '../recency.ts';
 import { ofKnownTable, type ReadSession, type TableSession } from '../session.ts';
@@ -104,6 +104,7 @@ async function rowFromNode(session: ReadSession, table: Uint8Array, key: string)
   return { head: proved.head, text: proved.value, proof, blockTimeMs: proved.blockTimeMs };
 }
 
+/** Only a read that names its version accepts an old block by default. */
 export async function provedRow(
   session: ReadSession,
   table: Uint8Array,
@@ -111,10 +112,15 @@ export async function provedRow(
   recency: Recency = {},
 ) {
   checkedKey(key, null);
-  const attempt = (one: ReadSession) => rowFromNode(one, table, key);
+  const { maxAgeMs } = recency.at === undefined ? recency : anyAge;
+  const attempt = async (one: ReadSession) => {
+    const { current } = latestOf(one.node);
+    const { value, age } = await current(rowFromNode(one, table, key), { ...one, maxAgeMs });
+    return { ...value, age };
+  };
   const lagOf = lagCheck(provedBy(session.node), table, recency);
-  const read = readLatest(session, table, attempt, pointOfHead, lagOf);
-  return ofKnownTable(latestOf(session.node).proved(read, session));
+  const read = await ofKnownTable(readLatest(session, table, attempt, pointOfHead, lagOf));
+  return recency.at === undefined ? latestOf(session.node).announce(read) : read;
 }
 
 /** A verified row. `value` is null if there is no such row; `proof` is a file for `anwansi verify`. */
@@ -131,16 +137,16 @@ export async function latestRow<Value>(
   table: Uint8Array,
   key: string,
 ): Promise<VerifiedRow<Value>> {
-  const { head, text, proof, ...freshness } = await provedRow(session, table, key);
+  const { head, text, proof, blockTimeMs, staleWarning } = await provedRow(session, table, key);
   const root = cidView(head.root);
   const loss = `1e-${head.lossExponent}`;
   const value = parseJson(text ?? 'null') as Value | null;
-  return { value, version: head.version, root, loss, proof, ...freshness };
+  return { value, version: head.version, root, loss, proof, blockTimeMs, staleWarning };
 }
 
-/** Uses the proof of an arbitrary row, so that the reader's policy is applied to the table's terms. */
+/** For a write. Uses the proof of an arbitrary row, so that the reader's policy is applied to the table's terms. */
 export async function provedHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
-  return (await provedRow(session, table, '-')).head;
+  return (await provedRow(session, table, '-', anyAge)).head;
 }
 
 export type ProvedRecord = {
@@ -285,7 +291,7 @@ export async function provedRoot(
 /** Like {@link provedHead}, but needs no page. */
 export async function latestHead(session: TableSession, table: Uint8Array): Promise<TableHead> {
   const read = readLatest(session, table, (one) => headWithoutPage(one, table), pointOfHead);
-  return (await ofKnownTable(latestOf(session.node).proved(read, session))).head;
+  return (await ofKnownTable(currentRead(session.node, read, { ...session, ...anyAge }))).head;
 }
 
 /** If this cheaper proof does not pass, a row proof reports the reason. */

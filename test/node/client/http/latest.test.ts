@@ -1,21 +1,21 @@
-// Goal: a read has the time of its block, and a warning if the block is old or the node is not current.
+// Goal: a read has the time of its block, and fails or is marked if that block is old.
 // Method: scripted responses of a node.
 import { expect, test } from 'vitest';
 import { freshnessOf } from '../../../../node/api-schema/freshness.ts';
 import { stallMs } from '../../../../node/api-schema/schemas.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
-import { latestOf } from '../../../../node/client/http/latest.ts';
+import { currentRead } from '../../../../node/client/http/latest.ts';
 import { digest, problem, status } from '../../../support/nodes/client-answers.ts';
 
 const key = new Uint8Array(32);
 const recentMs = 2 ** 45;
 
-function scene(sync: string, answer: () => Response) {
+function scene(sync: string, answer: () => Response, maxAgeMs?: number) {
   const warnings: string[] = [];
-  const own = { ...status, sync, final: { ...status.final, timeMs: recentMs } };
+  const own = { ...status, rules: 7, sync, final: { ...status.final, timeMs: recentMs } };
   const fetch = async (url: string) => (url.endsWith('status') ? Response.json(own) : answer());
   const onStale = (warning: string) => warnings.push(warning);
-  return { warnings, client: createClient({ url: 'http://localhost', fetch, onStale }) };
+  return { warnings, client: createClient({ url: 'http://localhost', fetch, onStale, maxAgeMs }) };
 }
 
 test('a block is old after 20 seconds', () => {
@@ -25,7 +25,7 @@ test('a block is old after 20 seconds', () => {
 
 test.each([
   [{ blockTimeMs: recentMs, staleWarning: null }, 'synced', null],
-  [{ blockTimeMs: 1, staleWarning: null }, 'synced', / old$/],
+  [{ blockTimeMs: 1, staleWarning: null }, 'synced', / old by this computer's clock/],
   [{ blockTimeMs: recentMs, staleWarning: 'behind' }, 'synced', /behind/],
 ])('an account with %j from a %s node warns of %s', async (fields, sync, pattern) => {
   const { client, warnings } = scene(sync, () =>
@@ -49,14 +49,24 @@ test.each([
 });
 
 test.each([
-  [recentMs, 'synced', 0],
-  [1, 'synced', 1],
-  [recentMs, 'syncing', 1],
-])('a proof of time %i from a %s node gives %i warnings', async (blockTimeMs, sync, count) => {
-  const { client, warnings } = scene(sync, Response.error);
-  const read = await latestOf(client).proved(Promise.resolve({ blockTimeMs }));
-  expect([read.blockTimeMs, warnings.length]).toEqual([blockTimeMs, count]);
-});
+  [60_000, 'synced', null],
+  [100_000, 'synced', /that clock is probably ahead/],
+  [5_000, 'syncing', null],
+  [30_000, 'syncing', /30 s old, and reports that it is not current/],
+  [-60_000, 'stalled', /not current/],
+])(
+  'a first proof that is %i ms old, from a %s node, fails with %s',
+  async (ageMs, sync, pattern) => {
+    const read = Promise.resolve({ blockTimeMs: Date.now() - ageMs });
+    const byDefault = currentRead(scene(sync, Response.error).client, read, {});
+    if (pattern === null) expect((await byDefault).staleWarning).toBeNull();
+    else await expect(byDefault).rejects.toThrow(pattern);
+    const { client, warnings } = scene(sync, Response.error, Infinity);
+    const { staleWarning } = await currentRead(client, read, {});
+    expect(staleWarning).toEqual(pattern && expect.stringMatching(pattern));
+    expect(warnings).toEqual(pattern ? [staleWarning] : []);
+  },
+);
 
 test('warns if a node that is behind does not know a machine', async () => {
   const { client, warnings } = scene('syncing', () => Response.json(problem, { status: 404 }));
@@ -65,7 +75,7 @@ test('warns if a node that is behind does not know a machine', async () => {
 });
 
 test('works with a client that has only the public members', async () => {
-  const own = { status: scene('syncing', Response.error).client.status };
-  const read = await latestOf(own).proved(Promise.resolve({ blockTimeMs: recentMs }));
-  expect(read.staleWarning).toContain('not current');
+  const { url, status } = scene('stalled', Response.error).client;
+  const read = currentRead({ url, status }, Promise.resolve({ blockTimeMs: recentMs }), {});
+  await expect(read).rejects.toMatchObject({ code: 'CLIENT_NODE_BEHIND' });
 });

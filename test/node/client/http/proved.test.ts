@@ -18,7 +18,6 @@ test.each<[Recency, AnswerPoint, boolean]>([
   // A block past the end of an epoch can have a later time, and lack the write.
   [{}, { version: 4, timeMs: 101 }, false],
   [{ minVersion: 6 }, { version: 5, timeMs: 100 }, false],
-  [{ maxAgeMs: 1_000 }, { version: 5, timeMs: 100 }, false],
   [{ at: 3 }, { version: 3, timeMs: 1 }, true],
   [{ at: 3 }, { version: 2, timeMs: 100 }, false],
   [{ at: 9 }, { version: 5, timeMs: 100 }, true],
