@@ -1,5 +1,5 @@
 /** Entry point of `anwansi/hooks`: React hooks for the live answers and the calls of a typed client. */
-import { useCallback, useEffect, useInsertionEffect, useMemo, useRef, useState } from 'react';
+import { useEffect, useInsertionEffect, useMemo, useState, useSyncExternalStore } from 'react';
 import type { LiveAnswer } from './typed/live.ts';
 
 /** Pass this to {@link useLive} in place of the arguments, until they are known. */
@@ -11,8 +11,10 @@ export type LiveState<Value> = {
   readonly value: Value | undefined;
   /** True until the first answer for these arguments. False while skipped. */
   readonly isLoading: boolean;
-  /** True if the answer has had no proof for `maxAgeMs`. */
+  /** True if the answer may be out of date, because it has no recent proof. */
   readonly isStale: boolean;
+  /** Why the answer is stale. Its message is meant for people. */
+  readonly staleCause?: Error | undefined;
   /** A refusal or a failure. A later answer replaces it. */
   readonly error: Error | null;
   readonly version: number | undefined;
@@ -30,10 +32,28 @@ const loading: LiveState<never> = { ...idle, isLoading: true };
 const asError = (thrown: unknown): Error =>
   thrown instanceof Error ? thrown : new Error(String(thrown));
 
+const signalNumbers = new WeakMap<AbortSignal, number>();
+let signalCount = 0;
+
+/** Like JSON, but it also tells `undefined` and `NaN` from `null`, and one signal from another. */
+function keyOf(given: readonly unknown[]): string {
+  return JSON.stringify(given, (_, value: unknown) => {
+    if (!(value instanceof AbortSignal))
+      return typeof value === 'object' ? value : `${typeof value} ${String(value)}`;
+    if (!signalNumbers.has(value)) signalNumbers.set(value, ++signalCount);
+    return signalNumbers.get(value);
+  });
+}
+
+/** Nothing proves an answer once its watcher has ended. */
+function unwatched<Value>(state: LiveState<Value>): LiveState<Value> {
+  return { ...state, isStale: true, staleCause: new Error('the watcher was stopped') };
+}
+
 /**
  * Renders the latest verified answer of a query, a row, a list or a counter.
  * @param watch - A `watch` or `watchList` function of a typed client. Do not wrap it in a new function.
- * @param given - Its arguments, or {@link skip}. They are compared as JSON, so they can be new objects.
+ * @param given - Its arguments, or {@link skip}. They are compared by value, so they can be new objects.
  * @example
  * ```ts
  * import { skip, useLive } from 'anwansi/hooks';
@@ -50,7 +70,7 @@ export function useLive<Given extends unknown[], Value>(
   watch: (...given: Given) => AsyncIterable<LiveAnswer<Value>>,
   ...given: NoInfer<{ [At in keyof Given]: Given[At] | typeof skip }>
 ): LiveState<Value> {
-  const text = given.includes(skip) ? null : JSON.stringify(given);
+  const text = given.includes(skip) ? null : keyOf(given);
   // `text` stands for the arguments, which are new objects at each render.
   const source = useMemo(
     () => (text === null ? null : () => watch(...(given as Given))),
@@ -68,17 +88,20 @@ export function useLive<Given extends unknown[], Value>(
       answers = source()[Symbol.asyncIterator]();
       let state: LiveState<Value> = idle;
       for (let next = await answers.next(); !next.done; next = await answers.next()) {
-        const { value, isStale, error, version } = next.value;
-        state = { value, isLoading: false, isStale, error, version };
+        const { value, isStale, staleCause, error, version } = next.value;
+        state = { value, isLoading: false, isStale, staleCause, error, version };
         show(state);
       }
-      // The client was closed, so nothing proves the last answer any more.
-      show({ ...state, isStale: true });
+      show(unwatched(state));
     };
     follow().catch((error: unknown) => show({ ...idle, error: asError(error) }));
     return () => {
       isActive = false;
       void answers?.return?.();
+      // A hidden component loses its effects, but keeps its state.
+      setShown((last) =>
+        last?.source === source ? { source, state: unwatched(last.state) } : last,
+      );
     };
   }, [source]);
   if (source === null) return idle;
@@ -87,7 +110,7 @@ export function useLive<Given extends unknown[], Value>(
 
 /** The result of {@link useCall}. */
 export type CallState<Given extends unknown[], Reply> = {
-  /** Keeps its identity. Its promise rejects if the call fails, but you need not handle that. */
+  /** Keeps its identity. Its promise rejects if the call fails, but you may ignore it, or return it to React. */
   readonly call: (...given: Given) => Promise<Reply>;
   /** True while any call is running. */
   readonly isPending: boolean;
@@ -98,30 +121,58 @@ export type CallState<Given extends unknown[], Reply> = {
 };
 
 /**
+ * React replaces the page with an error boundary if the promise of an action rejects. It first subscribes with
+ * one handler for both outcomes, and from then on, `then` reports no failure. `await` always does.
+ */
+function safeInActions<Reply>(promise: Promise<Reply>): Promise<Reply> {
+  let isAction = false;
+  const subscribe = promise.then.bind(promise);
+  const then: typeof subscribe = (onReply, onFailure) => {
+    if (isAction) return subscribe(undefined, () => undefined as Reply).then(onReply, onFailure);
+    isAction = typeof onReply === 'function' && Object.is(onReply, onFailure);
+    return subscribe(onReply, onFailure);
+  };
+  return Object.assign(promise, { then });
+}
+
+/** The progress is kept outside React, which holds back the state updates of an action until it has ended. */
+function callStore<Given extends unknown[], Reply>(run: (...given: Given) => Promise<Reply>) {
+  const latest = { run, started: 0, running: 0 };
+  const listeners = new Set<() => void>();
+  const update = (step: number, result: Partial<CallState<Given, Reply>>): void => {
+    latest.running += step;
+    state = { ...state, ...result, isPending: latest.running > 0 };
+    for (const listener of listeners) listener();
+  };
+  const call = (...given: Given): Promise<Reply> => {
+    const number = ++latest.started;
+    update(1, { error: null, reply: undefined });
+    const promise = (async () => latest.run(...given))();
+    promise.then(
+      (reply) => update(-1, number === latest.started ? { reply } : {}),
+      (error: unknown) => update(-1, { error: asError(error) }),
+    );
+    return safeInActions(promise);
+  };
+  let state: CallState<Given, Reply> = { call, isPending: false, error: null, reply: undefined };
+  const subscribe = (listener: () => void): (() => void) => {
+    listeners.add(listener);
+    return () => void listeners.delete(listener);
+  };
+  return { latest, subscribe, read: () => state };
+}
+
+/**
  * Tracks the calls of an async function, such as a transaction of a typed client.
  * @param run - It can be a new function at each render. A call uses the latest one.
  */
 export function useCall<Given extends unknown[], Reply>(
   run: (...given: Given) => Promise<Reply>,
 ): CallState<Given, Reply> {
-  type Progress = Pick<CallState<Given, Reply>, 'error' | 'reply'> & { readonly running: number };
-  const [progress, setProgress] = useState<Progress>({ running: 0, error: null, reply: undefined });
-  const latest = useRef({ run, started: 0 });
+  const [{ latest, subscribe, read }] = useState(() => callStore(run));
   // This kind of effect runs before all others, which may already make a call.
   useInsertionEffect(() => {
-    latest.current.run = run;
+    latest.run = run;
   });
-  const call = useCallback((...given: Given): Promise<Reply> => {
-    const number = ++latest.current.started;
-    const end = (result: Partial<Progress>): void =>
-      setProgress((before) => ({ ...before, ...result, running: before.running - 1 }));
-    setProgress(({ running }) => ({ running: running + 1, error: null, reply: undefined }));
-    const promise = (async () => latest.current.run(...given))();
-    promise.then(
-      (reply) => end(number === latest.current.started ? { reply } : {}),
-      (error: unknown) => end({ error: asError(error) }),
-    );
-    return promise;
-  }, []);
-  return { call, isPending: progress.running > 0, error: progress.error, reply: progress.reply };
+  return useSyncExternalStore(subscribe, read, read);
 }

@@ -3,8 +3,9 @@
 import { skip, useCall, useLive } from 'anwansi/hooks';
 import { collection, defineData, defineTable } from 'anwansi/table';
 import { memoryTable } from 'anwansi/table/test';
-import { act, createElement, StrictMode } from 'react';
+import { Activity, act, createElement, StrictMode, useTransition } from 'react';
 import { createRoot } from 'react-dom/client';
+import { renderToString } from 'react-dom/server';
 import * as v from 'valibot';
 import { expect, expectTypeOf, test } from 'vitest';
 import { immediate } from '../../../node/base/async.ts';
@@ -28,8 +29,9 @@ async function mount<Props, Result>(use: (props: Props) => Result, first: NoInfe
     renders.push({ props, result: use(props) });
     return null;
   };
-  const render = async (props: Props): Promise<void> => {
-    act(() => root.render(createElement(StrictMode, null, createElement(Component, { props }))));
+  const render = async (props: Props, mode: 'visible' | 'hidden' = 'visible'): Promise<void> => {
+    const shown = { mode, children: createElement(Component, { props }) };
+    act(() => root.render(createElement(StrictMode, null, createElement(Activity, shown))));
     await settled(() => {});
   };
   await render(first);
@@ -152,4 +154,53 @@ test('useCall tracks overlapping calls, and hides no failure', async () => {
   await view.unmount();
   calls[3]!.reject(error);
   await expect(last).rejects.toBe(error);
+});
+
+test('useLive tells null from an omitted input, and follows a new signal', async () => {
+  const data = defineData({ rows: {} });
+  const echo = data.query(v.optional(v.nullable(v.string()), 'all'), (_, owner) => owner);
+  const shop = await memoryTable(defineTable(data, { echo }), { program: null });
+  type Given = [owner: null | undefined, signal: AbortSignal];
+  const [first, second] = [new AbortController(), new AbortController()];
+  const use = ([owner, signal]: Given) => useLive(shop.echo.watch, owner, { signal });
+  const view = await mount(use, [undefined, first.signal]);
+  expect(view.now().value).toBe('all');
+  await view.render([null, first.signal]);
+  expect(view.now().value).toBeNull();
+  await settled(() => first.abort());
+  expect(view.now().isStale).toBe(true);
+  await view.render([null, second.signal]);
+  expect(view.now()).toMatchObject({ value: null, isStale: false });
+  await view.unmount();
+});
+
+test('a component that was hidden shows its old answer only as stale', async () => {
+  const { shop, watch } = await openShop();
+  const view = await mount((id: string) => useLive(watch, { id }), 'ama');
+  await view.render('ama', 'hidden');
+  await settled(() => shop.put({ ama: { branch: 'north', cents: 5 } }));
+  const count = view.renders.length;
+  await view.render('ama');
+  const shown = view.renders.slice(count).map(({ result }) => `${result.value} ${result.isStale}`);
+  expect([...new Set(shown)]).toEqual(['1 true', '5 false']);
+  await view.unmount();
+});
+
+test('in an action, useCall is pending, and its failure reaches `await` but no error boundary', async () => {
+  const { promise, reject } = Promise.withResolvers<void>();
+  const view = await mount(() => ({ ...useCall(() => promise), start: useTransition()[1] }), null);
+  let returned: Promise<void> | undefined;
+  await settled(() => view.now().start(() => (returned = view.now().call())));
+  expect(view.now().isPending).toBe(true);
+  const error = new Error('refused');
+  await settled(() => reject(error));
+  expect(view.now()).toMatchObject({ isPending: false, error });
+  await expect((async () => void (await returned))()).rejects.toBe(error);
+  await view.unmount();
+});
+
+test('the hooks render on a server, and start no watcher there', async () => {
+  const { watch, counts } = await openShop();
+  const Page = () => `${useLive(watch, { id: 'ama' }).isLoading} ${useCall(immediate).isPending}`;
+  expect([renderToString(createElement(Page)), counts.started]).toEqual(['true false', 0]);
 });
