@@ -157,5 +157,6 @@ export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';
 export type { RefusalOf, TableClient } from './typed/client-types.ts';
 export { RefusalError } from './typed/errors.ts';
+export type { ImportOptions } from './typed/import/import.ts';
 export type { LiveAnswer, LiveOptions } from './typed/live.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

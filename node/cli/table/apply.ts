@@ -21,7 +21,7 @@ import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { appliedLines, costLine } from './applied-lines.ts';
-import { inputFileOptions, openInputFile, reportingRepeats } from './input-file.ts';
+import { inputFileOptions, openInputFile, refusingRepeats } from './input-file.ts';
 import {
   changedRowLines,
   countOption,
@@ -254,13 +254,7 @@ export const tableApply = defineCommand({
         (values.private.length === 0
           ? await read(source.options)
           : await hiddenMessages(tables.address(table), values, read, source.options));
-      const messages =
-        entries && values.edit
-          ? reportingRepeats(entries, (error) => {
-              if (values.replace) throw error;
-              source!.options.note(`${error.message}; only the last row of each key is written`);
-            })
-          : entries;
+      const messages = entries && values.edit ? refusingRepeats(entries) : entries;
       if (messages === null && values.replace && values.expect === undefined)
         throw usageError(
           `${plainText(values.file!, 200)} has no rows, so --replace would delete every row`,

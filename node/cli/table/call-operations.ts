@@ -8,9 +8,11 @@ import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.
 import { writerDeps } from '../../client/tables/writer/deps.ts';
 import { openWriter } from '../../client/tables/writer/writer.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
-import { buildIndexes, importRows, runBulkOperation } from '../../client/typed/bulk-calls.ts';
+import { buildIndexes, runBulkOperation } from '../../client/typed/bulk-calls.ts';
 import { attemptTransaction, type OperationOutcome } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
+import { sendRows } from '../../client/typed/import/import.ts';
+import { prepareImport } from '../../client/typed/import/prepare.ts';
 import { askProgram } from '../../client/typed/reads.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -40,6 +42,7 @@ type OperationCall = OptionValues<typeof inputFileOptions> &
     readonly input: unknown;
     readonly fuel: bigint | undefined;
     readonly createdMs: number | undefined;
+    readonly acceptLossOf: readonly string[];
   };
 
 /** About one screen. */
@@ -222,13 +225,14 @@ async function callBulk(call: OperationCall) {
 
 /** An import never changes an existing row, so it needs no ticket. */
 async function callImport(call: OperationCall) {
-  const { context, access, operation, into } = call;
+  const { context, access, operation, into, acceptLossOf } = call;
   const hint = 'Add --from FILE --key COLUMN.';
   const source = await openInputFile(call.from, call, context, hint);
   if (source === undefined) throw usageError(`${operation} is an import, which needs a file`, hint);
   const display = context.output.progress();
   const startedAt = performance.now();
-  const rows = await rowsToImport(access, operation, { ...source, into }, (done, total) =>
+  const prepared = await prepareImport(access, operation, { into });
+  const rows = await rowsToImport(access, prepared, { ...source, acceptLossOf }, (done, total) =>
     display.show({
       state: 'checking the file',
       elapsedMs: performance.now() - startedAt,
@@ -236,7 +240,7 @@ async function callImport(call: OperationCall) {
     }),
   ).finally(display.end);
   const outcome = await withProgress(call, (options) =>
-    importRows(access, operation, rows(), { ...options, into }),
+    sendRows(access, prepared, rows(), options),
   ).catch((error: unknown) => {
     const totals = error instanceof TableError ? error.detail.import : undefined;
     if (totals === undefined) throw error;

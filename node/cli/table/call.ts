@@ -29,6 +29,11 @@ const options = {
   ),
   from: { kind: 'source', placeholder: 'FILE', describe: 'File with the rows of an import.' },
   into: textOption('COLLECTION', 'Collection for an import that does not name one.'),
+  acceptLossOf: {
+    kind: 'repeated',
+    placeholder: 'FIELD',
+    describe: 'Import the rows although the schema drops or changes values of this field.',
+  },
   ...inputFileOptions,
 } as const;
 
@@ -36,7 +41,10 @@ const kinds = {
   query: { title: 'a query', takes: ['input', 'maxAge'] },
   transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs', 'receipt'] },
   bulk: { title: 'a bulk operation', takes: ['input', 'fuel', 'receipt'] },
-  import: { title: 'an import', takes: ['fuel', 'from', 'into', ...Object.keys(inputFileOptions)] },
+  import: {
+    title: 'an import',
+    takes: ['fuel', 'from', 'into', 'acceptLossOf', ...Object.keys(inputFileOptions)],
+  },
   reindex: { title: 'a built-in operation', takes: ['input', 'fuel'] },
 };
 type CallKind = keyof typeof kinds;

@@ -4,18 +4,22 @@ import { withoutRepeats } from '../../base/text.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
 import { keyTwice, type Streamed, type TableMessage } from '../../verifier/tables/batch.ts';
-import type { TableError } from '../../verifier/tables/error.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { acceptOf, readOptions, readOptionsOf } from '../frame/read-options.ts';
-import { countOption, textOption } from './open.ts';
+import { countOption } from './open.ts';
 
 /** Enough for a few warnings about each column of a wide table. */
 const warningCountMax = 1_000;
 
 export const inputFileOptions = {
-  key: textOption('COLUMN', 'Column or field to use as the key. The others form the row’s value.'),
+  key: {
+    kind: 'repeated',
+    placeholder: 'COLUMN',
+    describe:
+      'Column or field to use as the key. The others form the row’s value. For an id with parts, name several, as in order,line.',
+  },
   text: { kind: 'repeated', placeholder: 'COLUMN', describe: 'Read this column as strings.' },
   ...readOptions,
   headerLine: countOption('N', readOptions.headerLine.describe),
@@ -33,7 +37,8 @@ export async function openInputFile(
   context: Context,
   hint: string,
 ): Promise<OpenedRowsFile | undefined> {
-  const { key, text } = values;
+  const { text } = values;
+  const key = values.key.length === 0 ? undefined : values.key.join();
   const reading = readOptionsOf(values);
   if (path === undefined) {
     if ((key ?? text[0] ?? values.accept[0] ?? Object.keys(reading)[0]) === undefined)
@@ -55,18 +60,12 @@ export async function openRowsFile(
   return { file: file!, options: { note, signal } };
 }
 
-/** Passes on the rows of an edit, and reports the first key that is repeated. */
-export async function* reportingRepeats(
-  rows: Streamed<TableMessage>,
-  onRepeat: (error: TableError) => void,
-): AsyncGenerator<TableMessage> {
-  let lines: Map<string, number> | null = new Map();
+/** Passes on the rows of an edit, which would keep only the last row of a key. @throws TableError TABLE_KEY_TWICE */
+export async function* refusingRepeats(rows: Streamed<TableMessage>): AsyncGenerator<TableMessage> {
+  const lines = new Map<string, number>();
   for await (const row of rows) {
-    if (lines?.has(row.key)) {
-      onRepeat(keyTwice(row.key, lines.get(row.key)!, row.line!));
-      lines = null;
-    }
-    lines?.set(row.key, row.line!);
+    if (lines.has(row.key)) throw keyTwice(row.key, lines.get(row.key)!, row.line!);
+    lines.set(row.key, row.line!);
     yield row;
   }
 }

@@ -17,14 +17,16 @@ import type {
   TableOperation,
   WithIdParts,
 } from '../../definition/types.ts';
-import type { Streamed } from '../../verifier/tables/batch.ts';
+import type { TableRow } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import type { WriteDeadline } from '../tables/write/write-deadline.ts';
 import type { BulkCallOptions, ReadPoint, RecencyOptions, TicketedOptions } from './access.ts';
-import type { BulkOutcome, ImportedRow } from './bulk-calls.ts';
+import type { BulkOutcome } from './bulk-calls.ts';
 import type { OnceOptions, OperationOutcome, SigningOptions } from './calls.ts';
 import type { EventReadOptions, StreamEvent, StreamPage } from './events.ts';
+import type { ImportInput, ImportOptions, ImportOutcome } from './import/import.ts';
+import type { ImportedRow } from './import/prepare.ts';
 import type { LiveAnswer, LiveOptions } from './live.ts';
 import type { ProvedValue } from './reads.ts';
 
@@ -66,21 +68,24 @@ type MethodsByKind<Input, Reply, Refusal> = {
     ) => AsyncIterable<LiveAnswer<Reply>>;
   };
   bulk: (...given: CallArguments<Input, TicketedOptions>) => Promise<BulkOutcome>;
-  import: (rows: Streamed<ImportedRow<Input>>, options?: BulkCallOptions) => ImportOutcome;
+  import: (
+    rows: ImportInput<ImportedRow<Input>>,
+    options?: ImportOptions,
+  ) => Promise<ImportOutcome>;
 };
 
-type ImportOutcome = Promise<BulkOutcome & { readonly imported: number }>;
-type RowsOf<C extends CollectionDeclaration> = Streamed<
-  ImportedRow<SchemaInput<C['schema']>, IdOf<C>>
->;
+/** The rows of an export have a key instead of an id. */
+type RowsOf<C extends CollectionDeclaration> =
+  | ImportInput<ImportedRow<SchemaInput<C['schema']>, IdOf<C>>>
+  | ImportInput<TableRow>;
 
 /** `Into` is the collection that the import names, if any. */
 type ImportMethod<Rows extends CollectionsOf<TableDefinition>, Into> = [Into] extends [never]
   ? <Name extends keyof Rows>(
       rows: RowsOf<Rows[NoInfer<Name>]>,
-      options: BulkCallOptions & { readonly into: Name },
-    ) => ImportOutcome
-  : (rows: RowsOf<Rows[Into & keyof Rows]>, options?: BulkCallOptions) => ImportOutcome;
+      options: ImportOptions & { readonly into: Name },
+    ) => Promise<ImportOutcome>
+  : (rows: RowsOf<Rows[Into & keyof Rows]>, options?: ImportOptions) => Promise<ImportOutcome>;
 
 type OperationMethod<O extends TableOperation, T extends TableDefinition> = O extends {
   readonly kind: 'import';

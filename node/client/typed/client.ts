@@ -5,7 +5,7 @@
  * comes from the program that is installed.
  * The other files here therefore work by name, and also serve the command line.
  *
- * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` the batches that are split.
+ * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` and `import/` the batches that are split.
  * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it
  *   and `outline.ts`, and `events.ts` follows a stream.
  * - `watch-methods.ts` makes those reads live, with `live.ts` and `read-set.ts`.
@@ -27,7 +27,7 @@ import { namedTable, openSession, type TableAccount, tableAccountOf } from '../t
 import type { WriteDeadline } from '../tables/write/write-deadline.ts';
 import type { TrustOption } from '../trust-option.ts';
 import type { RecencyOptions, TableAccess } from './access.ts';
-import { buildIndexes, importRows, runBulkOperation } from './bulk-calls.ts';
+import { buildIndexes, runBulkOperation } from './bulk-calls.ts';
 import {
   attemptTransaction,
   beforeWrite,
@@ -42,6 +42,7 @@ import type { TableClient } from './client-types.ts';
 import { collectionOf, counterOf } from './collections.ts';
 import { type EventReadOptions, followEvents, readEvents } from './events.ts';
 import { withHints } from './hints.ts';
+import { importRows } from './import/import.ts';
 import { liveReads, type WatchRead } from './live.ts';
 import { networkAccess } from './network.ts';
 import { askProgram } from './reads.ts';

@@ -14,6 +14,8 @@ export type ReadingOptions = LossOptions & {
   /** Receives notes about the file, each time the file is read. */
   readonly note: (text: string) => void;
   readonly signal?: AbortSignal;
+  /** Whether a key may be a list, or come from several columns. It then becomes the JSON of that list. */
+  readonly hasIdParts?: boolean;
 };
 
 export function refuse({ path }: InputFile, line: number | null, what: string): never {
@@ -28,7 +30,7 @@ export function textOf(file: InputFile, { note, signal }: ReadingOptions) {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** The first number in a JSON text that has more digits than a row preserves. */
-function roundedNumber(json: string): string | undefined {
+export function roundedNumber(json: string): string | undefined {
   if (!/[\d.]{17}|\d[eE]-\d{3}/.test(json)) return undefined;
   const numbers = json
     .replace(/\\./g, '')
@@ -59,11 +61,22 @@ export async function* objectsOf(file: InputFile, options: ReadingOptions) {
     });
 }
 
+export const severalKeysAdvice = (key: string): string =>
+  key.includes(',') ? '; only an import into a collection with idParts takes several' : '';
+
 /** Reads an object's key. An integer is converted to its decimal string. */
-export function keyIn(file: InputFile, object: Fields, field: string, line: number): string {
+export function keyIn(
+  file: InputFile,
+  object: Fields,
+  field: string,
+  line: number,
+  mayBeList = false,
+): string {
   const key = Object.hasOwn(object, field) ? object[field] : undefined;
   if (typeof key === 'string' || Number.isSafeInteger(key)) return `${key}`;
-  if (key === undefined) refuse(file, line, `has no field ${quoted(field)} for its key`);
+  if (mayBeList && Array.isArray(key)) return JSON.stringify(key);
+  if (key === undefined)
+    refuse(file, line, `has no field ${quoted(field)} for its key${severalKeysAdvice(field)}`);
   return refuse(file, line, 'has a key that is neither a string nor a whole number below 2^53');
 }
 
@@ -85,7 +98,12 @@ export async function* messagesIn(
         refuse(file, line, `is not of the form {"key":…,"${field}":…}${isOtherForm ? '' : advice}`);
       }
       const value = object[field];
-      yield { key: keyIn(file, object, 'key', line), message: value, value, line };
+      yield {
+        key: keyIn(file, object, 'key', line, options.hasIdParts),
+        message: value,
+        value,
+        line,
+      };
     }
 }
 

@@ -3,14 +3,16 @@
 import { utf8 } from '../../../protocol/bytes.ts';
 import { InputError } from '../../../protocol/input/error.ts';
 import { lineCountMax } from '../../../protocol/table/row.ts';
+import { nameKey } from '../../engines/reader/column-names.ts';
 import { decoded } from '../../engines/reader/decode.ts';
 import { jsonObjects, jsonTestBytes, startsLikeJson } from '../../engines/reader/json.ts';
 import { decodeText } from '../../engines/reader/rows.ts';
 import { peeked, unpacked } from '../../program/decompress.ts';
 import { type InputFile, memoryFile } from '../../program/input.ts';
 import { type TableMessage, type TableRow, tooManyMessages } from './batch.ts';
+import { quoted } from './error.ts';
 import { keyIn, messagesIn, objectsOf, refuse, textOf } from './json-file.ts';
-import { type RowFileOptions, tabularRows } from './tabular-file.ts';
+import { joinedKey, keyNamesOf, type RowFileOptions, tabularRows } from './tabular-file.ts';
 
 /** Enough for leading comments and the longest row. */
 const commentTestBytes = 256 * 1024;
@@ -72,20 +74,36 @@ export function jsonEntries(
       null,
       'is JSON, whose values are stored as they are: remove --type, --date-format, --decimal and --null, or convert the file to CSV',
     );
-  if (key !== undefined) return keyedObjects(file, key, options);
+  if (key !== undefined) return keyedObjects(file, options);
   const advice = `; if all fields except the key form the ${field}, add --key with the key's field`;
   return messagesIn(file, field, options, advice);
 }
 
+/** The field with this name, in any case if none has it exactly. */
+function fieldNamed(file: InputFile, object: object, name: string, line: number): string {
+  if (Object.hasOwn(object, name)) return name;
+  const [field = name, another] = Object.keys(object).filter(
+    (one) => nameKey(one) === nameKey(name),
+  );
+  if (another === undefined) return field;
+  return refuse(file, line, `has ${quoted(field)} and ${quoted(another)}: give --key one of them`);
+}
+
 async function* keyedObjects(
   file: InputFile,
-  key: string,
   options: RowFileOptions,
 ): AsyncGenerator<TableMessage & TableRow> {
+  const names = keyNamesOf(options);
   for await (const some of objectsOf(file, options))
     for (const [object, line] of some) {
-      const { [key]: _, ...value } = object;
-      yield { key: keyIn(file, object, key, line), message: value, value, line };
+      let value = object;
+      const parts = names.map((name) => {
+        const field = fieldNamed(file, object, name, line);
+        const { [field]: _, ...rest } = value;
+        value = rest;
+        return keyIn(file, object, field, line, options.hasIdParts && names.length === 1);
+      });
+      yield { key: joinedKey(parts), message: value, value, line };
     }
 }
 

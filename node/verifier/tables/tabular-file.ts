@@ -11,7 +11,7 @@ import type { ExampleCell } from '../../engines/reader/tally.ts';
 import type { InputFile } from '../../program/input.ts';
 import type { TableRow } from './batch.ts';
 import { quoted, TableError } from './error.ts';
-import { type ReadingOptions, refuse } from './json-file.ts';
+import { type ReadingOptions, refuse, severalKeysAdvice } from './json-file.ts';
 import {
   type CellConverter,
   checkReadable,
@@ -21,7 +21,7 @@ import {
 
 export type RowFileOptions = ReadingOptions &
   ReadOptions & {
-    /** The column or JSON field that contains the keys. */
+    /** The column or JSON field that contains the keys. With `hasIdParts`, commas separate several. */
     readonly key?: string | undefined;
     /** Columns that are kept as strings. */
     readonly text?: readonly string[];
@@ -29,16 +29,31 @@ export type RowFileOptions = ReadingOptions &
     readonly isAllText?: boolean;
   };
 
+export function keyNamesOf({ key = 'key', hasIdParts }: RowFileOptions): string[] {
+  return hasIdParts ? key.split(',').map((name) => name.trim()) : [key];
+}
+
+export function joinedKey(parts: readonly string[]): string {
+  return parts.length === 1 ? parts[0]! : JSON.stringify(parts);
+}
+
 function openRows(
   file: InputFile,
   options: RowFileOptions,
   onRow: (line: number) => void,
 ): OpenedFile {
-  const { key = 'key', signal, accept } = options;
+  const { signal, accept } = options;
   const opened = readFile(
     file,
     { names: [], spellings: [] },
-    { options, accept, receiver: 'table', expected: [key], onRow, ...(signal && { signal }) },
+    {
+      options,
+      accept,
+      receiver: 'table',
+      expected: keyNamesOf(options),
+      onRow,
+      ...(signal && { signal }),
+    },
   );
   async function* rows(): RowChunks {
     try {
@@ -78,22 +93,28 @@ function fieldNames(file: InputFile, { all, spellings }: ColumnNames): readonly 
   return names;
 }
 
-/** Checks all column names in the options, and returns the index of the keys. */
-function keyIndex(file: InputFile, names: readonly string[], options: RowFileOptions): number {
-  const { key = 'key', text = [], types = {}, dateFormat = {} } = options;
+/** Checks all column names in the options, and returns the indexes of the key's columns. */
+function keyIndexes(file: InputFile, names: readonly string[], options: RowFileOptions): number[] {
+  const { text = [], types = {}, dateFormat = {} } = options;
   const indexOf = (requested: string, option: string): number => {
-    const exact = names.indexOf(requested);
-    const at = exact >= 0 ? exact : names.map(nameKey).indexOf(nameKey(requested.trim()));
+    if (names.includes(requested)) return names.indexOf(requested);
+    const [name, another] = names.filter((one) => nameKey(one) === nameKey(requested.trim()));
+    if (another !== undefined)
+      refuse(file, null, `has ${quoted(name!)} and ${quoted(another)}: give ${option} one of them`);
+    if (name !== undefined) return names.indexOf(name);
     const all = names.slice(0, 20).map(quoted).join(', ');
-    if (at < 0)
-      refuse(file, null, `has no column ${quoted(requested)}: ${option} takes one of ${all}`);
-    return at;
+    const advice = option === '--key' ? severalKeysAdvice(requested) : '';
+    return refuse(
+      file,
+      null,
+      `has no column ${quoted(requested)}: ${option} takes one of ${all}${advice}`,
+    );
   };
   for (const name of text) indexOf(name, '--text');
   for (const name of Object.keys(types)) indexOf(name, '--type');
   if (typeof dateFormat !== 'string')
     for (const name of Object.keys(dateFormat)) indexOf(name, '--date-format');
-  return indexOf(key, '--key');
+  return keyNamesOf(options).map((name) => indexOf(name, '--key'));
 }
 
 type CellReader = (index: number, cell: string, line: number) => unknown;
@@ -102,8 +123,8 @@ type CellReader = (index: number, cell: string, line: number) => unknown;
 export type TabularFile = {
   readonly names: readonly string[];
   readonly columns: readonly SourceColumn[];
-  /** The index of the keys' column. */
-  readonly key: number;
+  /** The indexes of the key's columns. */
+  readonly keys: readonly number[];
   readonly read: (cellOf: CellReader) => AsyncIterable<TableRow<Record<string, unknown>>>;
 };
 
@@ -129,7 +150,7 @@ export async function openTabular(
     options.note('the file is empty');
     return null;
   }
-  const key = keyIndex(file, names, options);
+  const keys = keyIndexes(file, names, options);
   const sourceColumns = table.decided().map((decided, index): SourceColumn => {
     const example = (cell: string, line: number): ExampleCell => ({
       place: columns.place(index, line),
@@ -156,10 +177,20 @@ export async function openTabular(
     };
   });
   for (const column of sourceColumns) checkReadable(column);
-  const fields = [...names.entries()].filter(([index]) => index !== key);
+  const fields = [...names.entries()].filter(([index]) => !keys.includes(index));
   // A copy of this object owns all its fields, so that even `__proto__` can be assigned.
   const blank: Record<string, unknown> = Object.fromEntries(fields.map(([, name]) => [name, null]));
   let isTrimReported = false;
+  const keyCell = (cell: string, line: number): string => {
+    const written = unescapeCell(cell);
+    if (!isTrimReported && written !== written.trim()) {
+      isTrimReported = true;
+      options.note(
+        `${columns.unit} ${line} has the key ${quoted(written)}, whose surrounding spaces are removed; to keep them, use JSON Lines`,
+      );
+    }
+    return written.trim();
+  };
   const read: TabularFile['read'] = async function* (cellOf) {
     for await (const [rows, lines] of numberedRows(file, options))
       for (let at = 0; at < rows.length; at++) {
@@ -173,17 +204,11 @@ export async function openTabular(
           );
         const value = { ...blank };
         for (const [index, name] of fields) value[name] = cellOf(index, cells[index] ?? '', line);
-        const written = unescapeCell(cells[key] ?? '');
-        if (!isTrimReported && written !== written.trim()) {
-          isTrimReported = true;
-          options.note(
-            `${columns.unit} ${line} has the key ${quoted(written)}, whose surrounding spaces are removed; to keep them, use JSON Lines`,
-          );
-        }
-        yield { key: written.trim(), value, line };
+        const parts = keys.map((index) => keyCell(cells[index] ?? '', line));
+        yield { key: joinedKey(parts), value, line };
       }
   };
-  return { names, columns: sourceColumns, key, read };
+  return { names, columns: sourceColumns, keys, read };
 }
 
 /** The rows of a file, with the types that its cells suggest. */
@@ -194,6 +219,6 @@ export async function tabularRows(
   if (opened === null) return async function* () {};
   const converters: CellConverter[] = [];
   for (const [index, column] of opened.columns.entries())
-    if (index !== opened.key) converters[index] = await converterFor(column);
+    if (!opened.keys.includes(index)) converters[index] = await converterFor(column);
   return () => opened.read((index, cell, line) => converters[index]!(cell, line));
 }

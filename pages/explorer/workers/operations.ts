@@ -1,13 +1,14 @@
 /** Runs an operation of a definition for the reader: a query on any network, and a call on a development network. */
 import * as z from 'zod';
 import type { TableSession } from '../../../node/client/tables/session.ts';
-import { importRows, runBulkOperation } from '../../../node/client/typed/bulk-calls.ts';
+import { runBulkOperation } from '../../../node/client/typed/bulk-calls.ts';
 import {
   attemptTransaction,
   replyOrThrow,
   signCall,
   submitRequest,
 } from '../../../node/client/typed/calls.ts';
+import { importRows } from '../../../node/client/typed/import/import.ts';
 import { networkAccess } from '../../../node/client/typed/network.ts';
 import { askProgram } from '../../../node/client/typed/reads.ts';
 import type { DefinitionOutline } from '../../../node/definition/program.ts';

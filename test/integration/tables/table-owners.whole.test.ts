@@ -165,7 +165,7 @@ test('owners replace a table, including a row that was added between their appro
     ['table restore undo old.gz', 0, '1 already available'],
     ['table restore undo twice', 0, 'have the same key'],
     [`${apply} twice --edit --replace`, 2, 'TABLE_KEY_TWICE'],
-    [`${apply} twice --edit --dry-run`, 0, 'only the last row'],
+    [`${apply} twice --edit --dry-run`, 2, 'TABLE_KEY_TWICE'],
     [`${apply} old.gz --replace`, 2, 'needs --edit'],
     [`${apply} old.gz --edit --replace --each 1`, 2, 'without --each'],
     [`${apply} none --edit --replace`, 2, 'would delete every row'],

@@ -54,11 +54,14 @@ export async function act(
       if (value === null) model.delete(id);
       else model.set(id, value);
   } else if ('load' in action) {
-    const conflicts = action.load.flatMap(({ id, value }, at) => {
+    const rows = [...new Map(action.load.map((row) => [row.id, row])).values()];
+    if (rows.length < action.load.length)
+      await expect(table.load(action.load)).rejects.toMatchObject({ code: 'TABLE_KEY_TWICE' });
+    const conflicts = rows.flatMap(({ id, value }, at) => {
       if (!model.has(id)) model.set(id, value);
       return JSON.stringify(model.get(id)) === JSON.stringify(value) ? [] : [{ id, line: at + 1 }];
     });
-    const refused = await table.load(action.load).then(
+    const refused = await table.load(rows).then(
       () => [],
       (error) => error.detail.import?.rows ?? error,
     );

@@ -4,7 +4,9 @@
  * Every column starts with the reading that it has without a schema. It gets another only if the schema
  * refuses or coerces the first, and only if no row changes that the schema has taken as it was.
  */
-import type { ImportedRow } from '../../../client/typed/bulk-calls.ts';
+import { fieldOf } from '../../../client/typed/import/check.ts';
+import type { ImportedRow } from '../../../client/typed/import/prepare.ts';
+import type { RowOutcome, Trial } from '../../../client/typed/import/trial.ts';
 import { isRecord } from '../../../definition/checks.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import {
@@ -15,7 +17,6 @@ import {
   type ImportColumn,
   type ReadingChoice,
 } from './readings.ts';
-import type { RowOutcome, Trial } from './trial.ts';
 
 export type SourceRow = ImportedRow & { readonly line: number };
 type Unreadable = { readonly kind: 'unreadable'; readonly field: string };
@@ -34,9 +35,6 @@ export type FieldReader = { readonly field: string; readonly read: CellReading }
 
 /** A reading that helps none of this many rows is not tried on the others. */
 const screenedRowsMax = 32;
-
-export const fieldOf = (row: unknown, name: string): unknown =>
-  isRecord(row) && Object.hasOwn(row, name) ? row[name] : undefined;
 
 /** A field without a reader stays as it is. */
 export function convertedRow(
@@ -121,9 +119,11 @@ function objectionTo({ columns }: ReadingSearch, name: string, row: TriedRow): n
   }
   const given = fieldOf(row.given, field);
   const stored = fieldOf(outcome.value, field);
-  // A default must not take the place of the key, or of a null that an export has left empty.
+  // A default must not take the place of the key, or of a null that an export has left empty. An empty string is
+  // no better, because an export puts that in quotes.
   const isLeftOut =
-    given === undefined && readings[kindOf(cell, line)][0]!(cell, line) === undefined;
+    (given === undefined || given === '') &&
+    readings[kindOf(cell, line)][0]!(cell, line) === undefined;
   const isReplaced = isLeftOut ? stored !== undefined : isCoerced(given, stored);
   return isReplaced ? objections.coerced : objections.none;
 }

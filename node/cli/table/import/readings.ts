@@ -2,9 +2,12 @@
 
 import { tryOrNull } from '../../../../protocol/errors.ts';
 import { parseJson } from '../../../../protocol/json.ts';
+import { isBlank } from '../../../client/typed/import/check.ts';
 import { readMoment } from '../../../engines/reader/cells/dates.ts';
 import { readBoolean } from '../../../engines/reader/cells/words.ts';
+import type { ReportLoss } from '../../../engines/reader/losses.ts';
 import { quoted, type TableError } from '../../../verifier/tables/error.ts';
+import { roundedNumber } from '../../../verifier/tables/json-file.ts';
 
 /** Undefined leaves the field out. @throws TableError TABLE_FILE */
 export type CellReading = (cell: unknown, line: number) => unknown;
@@ -74,9 +77,8 @@ export type ColumnSource = Pick<ImportColumn, 'field' | 'doubt'> & {
   readonly onRead?: () => void;
   readonly placeOf: (line: number) => string;
   readonly note: (text: string) => void;
+  readonly lose: ReportLoss;
 };
-
-export const isBlank = (value: unknown): boolean => value == null || value === '';
 
 /** @param resultOf - What the warning says that a cell becomes, or null if the cell needs none. */
 function warningOnce(
@@ -102,6 +104,12 @@ function convertedText(value: unknown, convert: Conversion): string {
   if (convert === toNested) return 'parsed JSON';
   const zone = momentConversions.includes(convert) ? ' in UTC' : '';
   return `${JSON.stringify(value)}${zone}`;
+}
+
+/** Whether a conversion that fits a text drops some of its digits. */
+function isRounded(text: string, convert: Conversion): boolean {
+  if (convert === toNested) return roundedNumber(text) !== undefined;
+  return convert === toMilliseconds && /\.\d{3}0*[1-9]/.test(toTimestamp(text)!);
 }
 
 export function columnOf(source: ColumnSource): ImportColumn {
@@ -131,7 +139,17 @@ export function columnOf(source: ColumnSource): ImportColumn {
       );
     const convert = conversions[choice.value - plain.length];
     if (convert === undefined) return reading;
-    return warningOnce(reading, source, (value, cell, line) =>
+    const exact: CellReading = (cell, line) => {
+      const given = read(cell, line);
+      const value = convert(given) ?? given;
+      if (value !== given && isRounded(`${given}`, convert))
+        source.lose(
+          'rounding',
+          `${source.placeOf(line)} has ${quoted(`${given}`)} in the column ${quoted(field)}, which is rounded to match the schema`,
+        );
+      return value;
+    };
+    return warningOnce(exact, source, (value, cell, line) =>
       value === read(cell, line) ? null : `${convertedText(value, convert)} to match the schema`,
     );
   };
@@ -145,7 +163,7 @@ export function columnOf(source: ColumnSource): ImportColumn {
 
 /** The key is the row's id. It is a field too only if the schema needs that. */
 export function keyColumn(field: string): ImportColumn {
-  const asField = [(id: unknown) => id, toInteger, ...momentConversions];
+  const asField = [(id: unknown) => id, toInteger, ...momentConversions, toNested];
   const value: CellReading[] = [
     () => undefined,
     ...asField.map((to) => (id: unknown) => to(id) ?? id),

@@ -1,5 +1,7 @@
 /** Opens the file of an import as rows whose cells are not converted yet. */
+import { isBlank } from '../../../client/typed/import/check.ts';
 import { missingWord } from '../../../engines/reader/cells/words.ts';
+import { lossCheck } from '../../../engines/reader/losses.ts';
 import { emptyString, unescapeCell } from '../../../engines/reader/rows.ts';
 import { isTemporal } from '../../../engines/reader/tally.ts';
 import type { InputFile } from '../../../program/input.ts';
@@ -7,14 +9,17 @@ import type { TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { jsonRowsIn, startOf } from '../../../verifier/tables/rows-file.ts';
 import { converterFor, type SourceColumn } from '../../../verifier/tables/stored-column.ts';
-import { openTabular, type RowFileOptions } from '../../../verifier/tables/tabular-file.ts';
+import {
+  keyNamesOf,
+  openTabular,
+  type RowFileOptions,
+} from '../../../verifier/tables/tabular-file.ts';
 import {
   allConversions,
   type CellReading,
   type ColumnSource,
   columnOf,
   type ImportColumn,
-  isBlank,
   momentConversions,
   toBoolean,
   toNested,
@@ -23,8 +28,8 @@ import {
 export type ImportSource = {
   /** The values are objects of cells, by column. In JSON, they can be anything. */
   readonly rows: () => AsyncIterable<TableRow>;
-  /** Undefined if the file has pairs of a key and a value. */
-  readonly keyName: string | undefined;
+  /** Empty if the file has pairs of a key and a value. The key of several columns is a JSON list. */
+  readonly keyNames: readonly string[];
   /** Cells of one class have the same type, and are either all blank or all not. */
   readonly classOf: (cell: unknown) => string;
   readonly column: (name: string, isExport: boolean) => Promise<ImportColumn>;
@@ -37,7 +42,7 @@ function jsonSource(file: InputFile, options: RowFileOptions): ImportSource {
   const cells = { read: (cell: unknown) => cell, written: digitsOf, mayBeBlank: isBlank };
   return {
     rows: () => jsonRowsIn(file, options),
-    keyName: options.key,
+    keyNames: options.key === undefined ? [] : keyNamesOf(options),
     classOf: (cell) => (isBlank(cell) ? `${cell}` : typeof cell),
     column: async (field) =>
       columnOf({
@@ -47,6 +52,7 @@ function jsonSource(file: InputFile, options: RowFileOptions): ImportSource {
         conversions: allConversions,
         placeOf: (line) => `line ${line}`,
         note: options.note,
+        lose: lossCheck(file.path, options.accept, options.note),
       }),
   };
 }
@@ -62,7 +68,7 @@ function writtenCell({ nulls, isDeclared }: SourceColumn, cell: string): string 
   return cell !== emptyString && nulls.has(cell) ? null : unescapeCell(cell);
 }
 
-type CellsSource = Omit<ColumnSource, 'field' | 'mayBeBlank' | 'placeOf' | 'note'>;
+type CellsSource = Omit<ColumnSource, 'field' | 'mayBeBlank' | 'placeOf' | 'note' | 'lose'>;
 
 /** The reader's warnings describe its own reading, so they wait until that is chosen. */
 async function inferredCells(column: SourceColumn): Promise<CellsSource> {
@@ -136,12 +142,12 @@ export async function openSource(
   if (start === 'json') return jsonSource(file, options);
   const opened = await openTabular(file, options, start === 'parquet');
   if (opened === null) return null;
-  const { names, columns, key, read } = opened;
+  const { names, columns, keys, read } = opened;
   return {
     rows: () => read((_, cell) => cell),
-    keyName: names[key],
+    keyNames: keys.map((index) => names[index]!),
     classOf: (cell) =>
-      mayBeBlank(columns[key]!, cell as string)
+      mayBeBlank(columns[keys[0]!]!, cell as string)
         ? `${cell}`
         : typeof exportedValue(unescapeCell(`${cell}`)),
     column: async (name, isExport) => {
@@ -155,6 +161,7 @@ export async function openSource(
         mayBeBlank: (cell) => mayBeBlank(column, cell as string),
         placeOf: (line) => column.example('', line).place.replace(` of ${file.path}`, ''),
         note: options.note,
+        lose: lossCheck(file.path, options.accept, options.note),
       });
     },
   };

@@ -1,6 +1,7 @@
 /** The first pass over the rows of an import: it takes a sample, and tells an export from a file with plain ids. */
 import { counted } from '../../../base/text.ts';
-import type { PreparedImport } from '../../../client/typed/bulk-calls.ts';
+import { mayImport } from '../../../client/typed/import/exported.ts';
+import type { PreparedImport } from '../../../client/typed/import/prepare.ts';
 import { isRecord } from '../../../definition/checks.ts';
 import { indexStatePrefix } from '../../../definition/keys.ts';
 import type { TableRow } from '../../../verifier/tables/batch.ts';
@@ -15,23 +16,25 @@ const sampleLengthMax = 2 ** 21;
 const namedCollectionsMax = 64;
 
 /** Looks at every key of a file. An export has the state of an index, or only keys of this definition. */
-function keyCensus({ collection, indexes, idOfKey }: PreparedImport) {
+function keyCensus({ collection, indexes, idOfKey, isFormer }: PreparedImport) {
   const otherRows = new Map<string, number>();
-  const counts = { own: 0, internal: 0, plain: 0 };
+  const counts = { own: 0, former: 0, internal: 0, plain: 0 };
   let hasIndexState = false;
   let prefixed: string | undefined;
   const add = (key: string): void => {
     const [, name = '', index] = /^([a-z][a-z\d]*)(\.[a-z\d]+)?:/i.exec(key) ?? [];
-    const isKnown = Object.hasOwn(indexes, name);
+    const isKnown = Object.hasOwn(indexes, name) || isFormer(`${name}:`);
     hasIndexState ||= key.startsWith(indexStatePrefix);
     if (isKnown) prefixed ??= key;
     if (idOfKey(key) !== null) counts.own++;
+    else if (isFormer(key)) counts.former++;
     else if (name !== '' && index === undefined && otherRows.size < namedCollectionsMax)
       otherRows.set(name, (otherRows.get(name) ?? 0) + 1);
     else counts.internal++;
     if (!isKnown && !key.startsWith('_')) counts.plain++;
   };
-  const isExport = (): boolean => hasIndexState || (counts.own > 0 && counts.plain === 0);
+  const isExport = (): boolean =>
+    hasIndexState || (counts.own + counts.former > 0 && counts.plain === 0);
   const warning = (): string | undefined => {
     if (!isExport())
       return (
@@ -42,7 +45,11 @@ function keyCensus({ collection, indexes, idOfKey }: PreparedImport) {
     if (counts.internal > 0)
       skipped.push(`${counted(counts.internal, 'row')} with settings, indexes, ids or events`);
     const rest = skipped.length === 0 ? '' : `; the import skips ${skipped.join(', ')}`;
-    return `the file is an export with ${counted(counts.own, 'row')} of ${collection}, whose ids follow the prefix "${collection}:"${rest}`;
+    const former =
+      counts.former === 0
+        ? ''
+        : `, and ${counted(counts.former, 'row')} of former collections, which the migrations may move there`;
+    return `the file is an export with ${counted(counts.own, 'row')} of ${collection}, whose ids follow the prefix "${collection}:"${former}${rest}`;
   };
   return { add, isExport, warning };
 }
@@ -87,14 +94,13 @@ export async function survey(
   prepared: PreparedImport,
   note: (text: string) => void,
 ): Promise<Survey> {
-  const { idOfKey } = prepared;
   // An export calls its column `key`, so ids from any other column are taken as they are.
-  const census = (source.keyName ?? 'key') === 'key' ? keyCensus(prepared) : null;
+  const census = /^(key)?$/i.test(source.keyNames.join()) ? keyCensus(prepared) : null;
   const own = rowSample(source);
   const others = rowSample(source);
   for await (const row of source.rows()) {
     census?.add(row.key);
-    if (row.value !== null) (idOfKey(row.key) === null ? others : own).add(row);
+    if (row.value !== null) (mayImport(prepared, row.key) ? own : others).add(row);
   }
   const warning = census?.warning();
   if (warning !== undefined) note(warning);

@@ -9,24 +9,27 @@ import {
   memoryAccess,
 } from '../../../../node/authoring/memory-table/memory-access.ts';
 import { rowsToImport } from '../../../../node/cli/table/import/import.ts';
+import { prepareImport } from '../../../../node/client/typed/import/prepare.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
 import { packageRoot } from '../../../support/cli/anwansi-process.ts';
 import { buildDefinition } from '../../../support/definition/model.ts';
 import { withOldRuntime } from '../../../support/definition/old-runtimes.ts';
 import { arrayOf } from '../../../support/formats/workbook.ts';
 
-test('the refusals of runtime 2 choose the readings, and its dropped fields are named', async () => {
+test('the refusals of runtime 2 choose the readings, and its dropped fields stop the import', async () => {
   const folder = join(packageRoot, 'test/fixtures/release-0.7/shop/source');
   const program = await builtProgram(
     await buildDefinition('program.ts', { folder, build: withOldRuntime(2) }),
   );
   const owner = new Uint8Array(32);
   const access = memoryAccess(emptyState(owner, program, 0), owner);
-  const file = memoryFile('f', Buffer.from('id,note,branch,cents,city\nama,NULL,12,5,Reno\n'));
-  const warnings: string[] = [];
-  const options = { key: 'id', note: (text: string): void => void warnings.push(text) };
-  const rows = await rowsToImport(access, 'importAccounts', { file, options });
+  const file = memoryFile('f', Buffer.from('id,note,Branch,cents,city\nama,NULL,12,5,Reno\n'));
+  const prepared = await prepareImport(access, 'importAccounts');
+  const source = { file, options: { key: 'id', note() {} } };
+  await expect(rowsToImport(access, prepared, source)).rejects.toThrow(
+    '"city", but the schema drops',
+  );
+  const rows = await rowsToImport(access, prepared, { ...source, acceptLossOf: ['city'] });
   const value = { branch: '12', cents: 5, city: 'Reno' };
   expect(await arrayOf(rows())).toEqual([{ id: 'ama', value, line: 2 }]);
-  expect(warnings.at(-1)).toContain('"city", but the schema drops');
 });

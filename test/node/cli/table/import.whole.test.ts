@@ -1,4 +1,4 @@
-// Goal: an import reads a file as the collection's schema needs it, names what the rows lack, and takes an export.
+// Goal: an import reads a file as the collection's schema needs it, stops before it loses a value, and takes an export.
 // Method: import small files into a table in memory, with schemas of Valibot and Zod, and compare the stored
 // rows and the warnings. Seeded files show that a reading which the schema takes never changes.
 import { collection, defineData, defineTable } from 'anwansi/table';
@@ -10,25 +10,32 @@ import { emptyState, memoryAccess } from '../../../../node/authoring/memory-tabl
 import { sourceProgram } from '../../../../node/authoring/memory-table/source-sandbox.ts';
 import { rowEncoder } from '../../../../node/cli/table/export-formats.ts';
 import { rowsToImport } from '../../../../node/cli/table/import/import.ts';
-import { importRows } from '../../../../node/client/typed/bulk-calls.ts';
-import type { StandardSchema } from '../../../../node/definition/types.ts';
+import { importRows, sendRows } from '../../../../node/client/typed/import/import.ts';
+import { prepareImport } from '../../../../node/client/typed/import/prepare.ts';
+import type { DataDeclaration, StandardSchema } from '../../../../node/definition/types.ts';
 import { memoryFile } from '../../../../node/program/input.ts';
+import type { TableRow } from '../../../../node/verifier/tables/batch.ts';
 import { rowsIn } from '../../../../node/verifier/tables/rows-file.ts';
 import type { RowFileOptions } from '../../../../node/verifier/tables/tabular-file.ts';
 import { grains, spanQuery } from '../../../../protocol/table/trie/view.ts';
 import { rounds } from '../../../support/effort.ts';
 import { workbook } from '../../../support/formats/workbook.ts';
 
-type FileOptions = Partial<RowFileOptions>;
+type FileOptions = Partial<RowFileOptions> & { readonly acceptLossOf?: string[] };
+/** The schema of the collection `items`, or the data of a whole definition. */
+type Items = StandardSchema | DataDeclaration;
 
-async function tableOf(schema: StandardSchema) {
+async function tableOf(items: Items) {
+  const { rows, ...rest } =
+    'rows' in items ? items : { rows: { items: collection(items, { all: {} }) } };
   const data = defineData({
-    rows: { items: collection(schema, { all: {} }), notes: collection(v.any()) },
-  });
+    ...rest,
+    rows: { items: rows.items!, notes: collection(v.any()) },
+  } as never);
   const allow = (): boolean => true;
   const definition = defineTable(data, {
-    load: data.import({ into: 'items', allow }),
-    loadNotes: data.import({ into: 'notes', allow }),
+    load: data.import({ into: 'items' as never, allow }),
+    loadNotes: data.import({ into: 'notes' as never, allow }),
   });
   const owner = new Uint8Array(32);
   const state = emptyState(owner, await sourceProgram(definition), 0);
@@ -38,21 +45,33 @@ async function tableOf(schema: StandardSchema) {
 }
 
 async function imported(
-  schema: StandardSchema,
+  schema: Items,
   content: string | Uint8Array,
-  options: FileOptions = { key: 'id' },
+  { acceptLossOf, ...options }: FileOptions = { key: 'id' },
 ) {
   const { access, all } = await tableOf(schema);
   const notes = new Set<string>();
   const note = (text: string): void => void notes.add(text);
   const file = memoryFile('f', Buffer.from(content));
-  const rows = await rowsToImport(access, 'load', { file, options: { ...options, note } });
-  const refused = await importRows(access, 'load', rows()).then(
+  const prepared = await prepareImport(access, 'load');
+  const source = { file, options: { accept: [], ...options, note }, acceptLossOf };
+  const rows = await rowsToImport(access, prepared, source);
+  const refused = await sendRows(access, prepared, rows(), {}).then(
     () => [],
     (error) => error.detail.import.rows.map(({ id }: { id: string }) => id),
   );
   const items = all().filter(([key]) => key.startsWith('items:'));
   return { rows: Object.fromEntries(items), refused, warnings: [...notes].join('\n') };
+}
+
+async function exportOf(format: string, rows: readonly TableRow[]): Promise<Buffer> {
+  async function* open() {
+    yield* rows;
+  }
+  const parts: Uint8Array[] = [];
+  for await (const part of rowEncoder(`f.${format}`, {} as never, () => {}).encode(open))
+    parts.push(Buffer.from(part));
+  return Buffer.concat(parts);
 }
 
 const refusal = Symbol('refused');
@@ -227,33 +246,246 @@ describe('the key column', () => {
   });
 });
 
-describe('whatever a row lacks is named', () => {
-  test('a column, with the field that it may mean', async () => {
-    const schema = v.object({ limit: v.optional(v.number(), 100) });
-    const { warnings } = await imported(schema, 'id,Limit,unused\na,,\nb,7,\n');
-    expect(warnings).toBe(
-      'line 3 has 7 in "Limit", but the schema drops that field, so it is not imported; did you mean "limit"?',
-    );
+const failure = (code: string, message: string | RegExp): object => ({
+  code,
+  message:
+    typeof message === 'string' ? expect.stringContaining(message) : expect.stringMatching(message),
+});
+
+describe('a loss stops the import', () => {
+  const Limited = v.object({ limit: v.optional(v.number(), 100) });
+
+  test('until the option names each field', async () => {
+    const text = 'id,limt,city,unused\na,,,\nb,7,Reno,\n';
+    await expect(imported(Limited, text)).rejects.toMatchObject({
+      code: 'TABLE_IMPORT_LOSS',
+      message:
+        'line 3 has 7 in "limt", but the schema drops that field (did you mean "limit"?); other fields lose values too; to accept that, add --accept-loss-of limt --accept-loss-of city (in the library: acceptLossOf)',
+    });
+    const accepting = (...acceptLossOf: string[]) =>
+      imported(Limited, text, { key: 'id', acceptLossOf });
+    await expect(accepting('city')).rejects.toMatchObject({ detail: { fields: ['limt'] } });
+    expect((await accepting('city', 'limt')).rows['items:b']).toEqual({ limit: 100 });
   });
 
-  test('a nested field, and a value that the schema replaces', async () => {
+  test('in a nested field, and in a value that the schema replaces', async () => {
     const schema = z.object({ x: z.array(z.object({ size: z.number().catch(0) })) });
-    const { warnings } = await imported(
-      schema,
-      jsonOf([[{ size: 1 }], [{ size: 'big', color: 'red' }]]),
-    );
-    expect(warnings).toMatch(/line 2 has "big" in "x\[\].size", which the schema changes to 0/);
-    expect(warnings).toMatch(/line 2 has "red" in "x\[\].color", but the schema drops/);
+    const text = jsonOf([[{ size: 1 }], [{ size: 'big', color: 'red' }]]);
+    await expect(imported(schema, text)).rejects.toMatchObject({
+      ...failure(
+        'TABLE_IMPORT_LOSS',
+        'line 2 has "big" in "x[].size", which the schema changes to 0',
+      ),
+      detail: { fields: ['x[].size', 'x[].color'] },
+    });
   });
 
-  test('a field that only one rare kind of row drops', async () => {
+  test('in a field that only one rare kind of row drops', async () => {
     const schema = v.variant('kind', [
       v.object({ kind: v.literal('a'), n: v.number() }),
       v.object({ kind: v.literal('b') }),
     ]);
     const lines = Array.from({ length: 1_500 }, (_, at) => `r${at},${at === 1_400 ? 'b' : 'a'},1`);
-    const { warnings } = await imported(schema, `id,kind,n\n${lines.join('\n')}`);
-    expect(warnings).toMatch(/^line 1402 has 1 in "n", but the schema drops/);
+    await expect(imported(schema, `id,kind,n\n${lines.join('\n')}`)).rejects.toMatchObject(
+      failure('TABLE_IMPORT_LOSS', /^line 1402 has 1 in "n", but the schema drops/),
+    );
+  });
+
+  test.each<[z.ZodType, unknown, unknown]>([
+    [z.string().trim().toLowerCase(), ' Ama@Example.org', 'ama@example.org'],
+    [z.coerce.number(), '1.50', 1.5],
+    [z.coerce.string(), 7, '7'],
+    [z.coerce.boolean(), 1, true],
+    [z.number().overwrite(Math.round), 1.5, refusal],
+    [z.coerce.number(), digits, refusal],
+    [z.coerce.boolean(), 'false', refusal],
+    [z.string().overwrite((text) => text.slice(0, 2)), 'long', refusal],
+  ])('if the schema does more than normalize a value: %#', async (x, given, expected) => {
+    const { access, all } = await tableOf(z.object({ x }));
+    const code = await importRows(access, 'load', [{ id: 'a', value: { x: given } }]).then(
+      () => null,
+      (error) => error.code,
+    );
+    expect([code, Object.fromEntries(all())['items:a']]).toEqual(
+      expected === refusal ? ['TABLE_IMPORT_LOSS', undefined] : [null, { x: expected }],
+    );
+  });
+
+  test.each<[unknown, string, unknown]>([
+    [v.number(), '2024-03-01T09:00:00.0005Z', nine],
+    [v.array(v.number()), `[${digits}]`, [Number(digits)]],
+  ])('if a reading rounds a cell: %#', async (field, cell, rounded) => {
+    await expect(fieldValues(field, csvOf([cell]), 1)).rejects.toThrow('--accept rounding');
+    expect(await fieldValues(field, csvOf([cell]), 1, { accept: ['rounding'] })).toEqual([rounded]);
+  });
+
+  test('of the library, before it sends any row of a list or a function', async () => {
+    const { access, all } = await tableOf(v.object({ text: v.string() }));
+    const text = 'x'.repeat(15_000);
+    const rows = Array.from({ length: 1_200 }, (_, at) => ({ id: `${at}`, value: { text } }));
+    const lossy = [...rows, { id: 'last', value: { text, Text: 'a' } }];
+    const stop = { code: 'TABLE_IMPORT_LOSS', detail: { line: 1_201 } };
+    for (const input of [lossy, () => lossy.values(), lossy.slice(-1).values()]) {
+      const error = await importRows(access, 'load', input).catch((thrown) => thrown);
+      expect([error.code, error.mayBeApplied, all()]).toEqual([stop.code, false, []]);
+    }
+    // An iterator is read only once, so its first parts have been sent.
+    await expect(importRows(access, 'load', lossy.values())).rejects.toMatchObject({
+      ...stop,
+      mayBeApplied: true,
+    });
+    expect(Object.fromEntries(all())).not.toHaveProperty(['items:last']);
+    const outcome = await importRows(access, 'load', lossy.slice(-1), { acceptLossOf: ['Text'] });
+    expect(outcome.imported).toBe(1);
+  });
+});
+
+test('a repeated id or unique value is found with its lines', async () => {
+  const byMail = { group: (user: { mail: string }) => user.mail, unique: true } as const;
+  const users = { rows: { items: collection(v.object({ mail: v.string() }), { byMail }) } };
+  const lines = Array.from({ length: 2_000 }, (_, at) => `r${at},m${at}\n`).join('');
+  expect((await imported(users, `id,mail\n${lines}`)).refused).toEqual([]);
+  await expect(imported(users, `id,mail\n${lines}last,m1\n`)).rejects.toMatchObject(
+    failure(
+      'TABLE_UNIQUE_TWICE',
+      'lines 3 and 2002 have the same value in the unique index items.byMail',
+    ),
+  );
+  await expect(imported(users, `id,mail\n${lines}r1,other\n`)).rejects.toMatchObject(
+    failure('TABLE_KEY_TWICE', 'lines 3 and 2002 have the same key "r1"'),
+  );
+});
+
+describe('a header in another case', () => {
+  const Shop = v.object({
+    id: v.string(),
+    city: v.string(),
+    zipCode: v.string(),
+    limit: v.optional(v.number()),
+  });
+
+  test.each([
+    'ID,City,ZIPCODE,Limit\na,Reno,89501,7\n',
+    '{"ID":"a","City":"Reno","ZIPCODE":89501,"Limit":7}',
+  ])('fills its field: %s', async (text) => {
+    expect((await imported(Shop, text)).rows).toEqual({
+      'items:a': { id: 'a', city: 'Reno', zipCode: '89501', limit: 7 },
+    });
+  });
+
+  test('is an error beside the exact one, unless the schema has both', async () => {
+    const text = 'id,t,T\na,1,2\n';
+    const both = v.object({ t: v.number(), T: v.number() });
+    expect((await imported(both, text)).rows).toEqual({ 'items:a': { t: 1, T: 2 } });
+    await expect(imported(v.object({ t: v.number() }), text)).rejects.toMatchObject(
+      failure('TABLE_FILE', '"t" and "T" differ only in case'),
+    );
+    for (const keys of ['ID,Id\na,b\n', '{"ID":"a","Id":"b"}'])
+      await expect(imported(both, keys)).rejects.toMatchObject(
+        failure('TABLE_FILE', '"ID" and "Id"'),
+      );
+  });
+});
+
+describe('an id with parts', () => {
+  const Line = v.object({ order: v.string(), count: v.number() });
+  const lines = { rows: { items: collection(Line, {}, { idParts: ['string', 'number'] }) } };
+
+  test.each([
+    ['id', '{"id":["007",1],"order":"007","count":4}'],
+    ['id', 'id,order,count\n"[""007"", 1]",007,4\n'],
+    ['order,line', '{"order":"007","line":1,"count":4}'],
+    ['order, line', 'Line,count,Order\n01,4,007\n'],
+  ])('comes from --key %s in %s', async (key, text) => {
+    expect((await imported(lines, text, { key })).rows).toEqual({
+      'items:007/0000000000000001': { order: '007', count: 4 },
+    });
+  });
+
+  test.each([
+    ['order', 'a,1,4', 'line 2 has the key "a", but an id has the parts [string, number]'],
+    ['order,line', 'a,1.5,4', 'with whole numbers'],
+    ['order,line', ',1,4', 'no empty string'],
+    ['order,line', 'a,1,4\na,01,5', 'lines 2 and 3 have the same key'],
+  ])('is refused with --key %s in %j', async (key, rows, message) => {
+    await expect(imported(lines, `order,line,count\n${rows}\n`, { key })).rejects.toThrow(message);
+  });
+
+  test('needs a collection that declares them', async () => {
+    const text = 'order,line,count\na,1,4\n';
+    await expect(imported(Line, text, { key: 'order,line' })).rejects.toThrow('idParts');
+    await expect(imported(Line, '{"id":["a",1]}')).rejects.toThrow('neither a string');
+  });
+});
+
+describe('an export from before a migration', () => {
+  const Account = v.object({
+    cents: v.number(),
+    zip: v.string(),
+    level: v.optional(v.string(), 'new'),
+    paidYear: v.optional(v.number()),
+  });
+  const byZip = { group: (row: { zip: string }) => row.zip, unique: true } as const;
+  const data: DataDeclaration = {
+    rows: { items: collection(Account, { byZip }) },
+    migrations: [
+      { from: 'users', into: 'items', when: (row) => 'euros' in row },
+      { from: 'users', into: 'notes', when: (row) => 'text' in row },
+      { from: 'drafts', into: null },
+      { over: 'items', rename: { interestYear: 'paidYear', code: 'zip' } },
+      { over: 'items', remove: ['fax'] },
+      { over: 'items', fill: { level: () => 'old' } },
+      {
+        over: 'items',
+        when: (row) => 'euros' in row,
+        run: ({ euros, ...row }) => ({ ...row, cents: euros * 100 }),
+      },
+    ],
+  };
+  const old = [
+    { key: 'items:ama', value: { cents: 110, code: '89501', interestYear: 2027, fax: 'f' } },
+    { key: 'users:jonas', value: { euros: 2, code: '83702' } },
+    { key: 'items:wei', value: { cents: 1, zip: '10001', level: 'gold' } },
+    { key: 'users:note', value: { text: 'a' } },
+    { key: 'drafts:a', value: { text: 'b' } },
+    { key: '_indexes:items', value: {} },
+  ];
+  const migrated = {
+    'items:ama': { cents: 110, zip: '89501', level: 'old', paidYear: 2027 },
+    'items:jonas': { cents: 200, zip: '83702', level: 'old' },
+    'items:wei': old[2]!.value,
+  };
+
+  test.each(['jsonl', 'csv'])('is migrated from %s', async (format) => {
+    expect((await imported(data, await exportOf(format, old), {})).rows).toEqual(migrated);
+  });
+
+  test('is migrated by the library, unlike a new row', async () => {
+    const { access, all } = await tableOf(data);
+    await importRows(access, 'load', [...old, { id: 'new', value: { cents: 0, zip: '1' } }]);
+    expect(Object.fromEntries(all().filter(([key]) => key.startsWith('items:')))).toEqual({
+      ...migrated,
+      'items:new': { cents: 0, zip: '1', level: 'new' },
+    });
+    await expect(importRows(access, 'load', [{ key: 'a', value: 1 }])).rejects.toThrow(
+      '{ id, value }',
+    );
+  });
+
+  test.each([
+    ['items:x', { cents: 1, code: 'a', zip: 'b' }, 'TABLE_IMPORT_OLD_ROW', 'both code and zip'],
+    ['users:x', { other: 1 }, 'TABLE_IMPORT_OLD_ROW', 'no migration takes the row'],
+    [
+      'users:x',
+      { euros: 1, code: 'a', city: 'b' },
+      'TABLE_IMPORT_LOSS',
+      'line 7 has "b" in "city"',
+    ],
+    ['users:x', { euros: 1, code: '89501' }, 'TABLE_UNIQUE_TWICE', 'lines 1 and 7'],
+    ['users:ama', { euros: 1, code: 'a' }, 'TABLE_KEY_TWICE', 'lines 1 and 7'],
+  ])('stops at %s with %j', async (key, value, code, message) => {
+    const file = await exportOf('jsonl', [...old, { key, value }]);
+    await expect(imported(data, file, {})).rejects.toMatchObject(failure(code, message));
   });
 });
 
@@ -288,17 +520,14 @@ describe('an export', () => {
         values.map((value, at) => ({ id: ids[at]!, value })),
       );
       await importRows(access, 'loadNotes', notes);
-      async function* open() {
-        for (const [key, value] of all()) yield { key, value };
-      }
-      const parts: Uint8Array[] = [];
-      for await (const part of rowEncoder(`f.${format}`, {} as never, () => {}).encode(open))
-        parts.push(Buffer.from(part));
-      const { rows, warnings } = await imported(schema, Buffer.concat(parts), {});
+      const file = await exportOf(
+        format,
+        all().map(([key, value]) => ({ key, value })),
+      );
+      const { rows, warnings } = await imported(schema, file, {});
       expect(rows).toEqual(Object.fromEntries(all().filter(([key]) => key.startsWith('items:'))));
       expect(warnings).toMatch(/export with 3 rows of items.*skips 1 row of notes, \d+ rows with/);
-      expect(warnings).not.toMatch(/schema (drops|changes)/);
-      expect((await imported(schema, Buffer.concat(parts), { key: 'key' })).rows).toEqual(rows);
+      expect((await imported(schema, file, { key: 'key' })).rows).toEqual(rows);
     }
   });
 
