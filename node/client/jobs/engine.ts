@@ -25,6 +25,8 @@ export type JobWork = Pick<
   readonly tables?: Uint8Array | undefined;
   /** The folder or object store prefix that receives the files of the result. */
   readonly outputs?: string | undefined;
+  /** The same work with its input as one item, in case its result depends on the cut. */
+  readonly uncut?: (() => Promise<JobWork>) | undefined;
   /** A note for the user about the verified result; null if there is nothing to say. */
   readonly resultNote?: (result: Uint8Array) => string | null;
   /** Describes a failure in the engine's terms. Absent if the user wrote the program. */

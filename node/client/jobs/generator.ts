@@ -33,7 +33,7 @@ export type JobRequest = JobSettings & {
 
 /** An event of {@link runJob}. `job` is an id of 64 hexadecimal digits. */
 export type RunEvent =
-  /** Nothing is submitted yet. `notes` are warnings about the input, and about where it is cut. */
+  /** Nothing is submitted yet. `notes` are warnings about the input. */
   | {
       readonly kind: 'prepared';
       readonly job: string;

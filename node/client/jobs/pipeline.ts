@@ -23,6 +23,7 @@
  * `library.ts` wraps the pipeline in a promise, and `generator.ts` in a generator.
  */
 import { checkParameters } from '../../program/input.ts';
+import { JobError } from '../../program/job-error.ts';
 import type { EngineWork } from './arrangement.ts';
 import type { Explanation } from './engine.ts';
 import { explainFailure } from './explain-failure.ts';
@@ -53,6 +54,18 @@ export async function runPipeline(
   given: JobPlan & EngineWork,
   session: JobSession,
 ): Promise<PipelineOutcome> {
+  try {
+    return await runWork(given, session);
+  } catch (error) {
+    const isCut = error instanceof JobError && error.code === 'PROGRAM_CUT_DEPENDENT';
+    if (!isCut || given.uncut === undefined) throw error;
+    const text = 'the result depends on where the input is cut, so the input runs as one item';
+    session.emit({ kind: 'note', text });
+    return runWork({ ...given, ...(await given.uncut()) }, session);
+  }
+}
+
+async function runWork(given: JobPlan & EngineWork, session: JobSession): Promise<PipelineOutcome> {
   const startedAt = Date.now();
   const arranged = await given.arrange?.(given, session);
   if (arranged?.kind === 'stages')

@@ -16,7 +16,7 @@ export type JobPlan = JobOptions &
     readonly upload?: boolean | undefined;
     /** Return as soon as the job is submitted. */
     readonly detach?: boolean | undefined;
-    /** Keeps the behavior that `runJob` was released with: a result that depends on the cut is a note. */
+    /** For the generators, which fetch no output files and do not explain rejected parameters. */
     readonly isLenient?: boolean;
   };
 

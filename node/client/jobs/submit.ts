@@ -67,7 +67,7 @@ export async function submitJob(plan: JobPlan, session: JobSession): Promise<Sub
     refuseForeseen(first.measured, limitsOf(first.signed.job));
     refuseUnkept(options, { ...first, subtasks: first.signed.job.subtasks });
   }
-  if (!plan.isLenient) refuseCutDependent(plan, first);
+  refuseCutDependent(plan, first);
   return { prepared: await sendJob(first, session), prepareMs };
 }
 
@@ -147,12 +147,15 @@ export const cutRemedy =
 /** An input of one item is not cut, so there the fault is only a warning. */
 function refuseCutDependent({ supplied }: JobPlan, { cutFault, items }: PreparedJob): void {
   if (cutFault == null || (items <= 1 && !supplied?.isPart)) return;
+  throw cutDependent(
+    `${cutFault}; this input is cut into ${items} items, so the job was not submitted`,
+    `${cutRemedy}\nTo submit it anyway, add --unchecked.`,
+  );
+}
+
+export function cutDependent(message: string, hint: string): JobError {
   const code = 'PROGRAM_CUT_DEPENDENT';
-  throw new JobError({
-    code,
-    message: `${cutFault}; this input is cut into ${items} items, so the job was not submitted`,
-    hint: `${cutRemedy}\nTo submit it anyway, add --unchecked.\nMore: anwansi explain ${code}`,
-  });
+  return new JobError({ code, message, hint: `${hint}\nMore: anwansi explain ${code}` });
 }
 
 /** Wraps the session's executor to distinguish rejected parameters from a bug in the program. */

@@ -27,17 +27,27 @@ type SeenFile = FileFacts & { readonly path: string; readonly doubtfulLine: numb
 /** The number of bytes in which a header row and the row after it are looked for. */
 const sampleBytes = 16_384;
 
-/** Has the same items as `filesInput`, which verifiers use. */
-export function commandInput(files: readonly InputFile[], setting: CommandSetting): JobInput {
+/**
+ * Has the same items as `filesInput`, which verifiers use.
+ * @param onDamage - Receives the warning about a file that has no lines, but is cut at line feeds.
+ */
+export function commandInput(
+  files: readonly InputFile[],
+  setting: CommandSetting,
+  onDamage: (text: string) => void = () => {},
+): JobInput {
   return cutterInput(files, (job) => {
     const cutter = numberedCutter(files, job);
-    return setting.cut === 'lines' || setting.decompress ? withWarnings(cutter, setting) : cutter;
+    return setting.cut === 'lines' || setting.decompress
+      ? withWarnings(cutter, setting, onDamage)
+      : cutter;
   });
 }
 
 function withWarnings(
   cutter: FileCutter<NumberedSummary>,
   setting: CommandSetting,
+  onDamage: (text: string) => void,
 ): FileCutter<FileSummary> {
   const seen: SeenFile[] = [];
   let itemCount = 0;
@@ -56,6 +66,7 @@ function withWarnings(
     take: (file, { numbered, facts }, items) => {
       cutter.take(file, numbered, items);
       itemCount += items;
+      if (items > 1 && facts?.notLines) onDamage(notLinesText(file.path, facts.notLines));
       if (facts !== null)
         seen.push({ ...facts, path: file.path, doubtfulLine: numbered?.doubtfulLine ?? null });
     },
@@ -84,6 +95,10 @@ function startsWithHeader(start: Uint8Array): boolean {
       names.length > 1 && names.length === second.split(delimiter).length && names.every(isName)
     );
   });
+}
+
+function notLinesText(path: string, { found, remedy }: NonNullable<FileFacts['notLines']>): string {
+  return `${path} is ${found}, but is treated as lines that end with a line feed: ${remedy}`;
 }
 
 function warningsOf(
@@ -121,10 +136,7 @@ function warningsOf(
     );
   }
   for (const { path, notLines, doubtfulLine } of files) {
-    if (notLines !== null)
-      warnings.push(
-        `${path} is ${notLines.found}, but is treated as lines that end with a line feed: ${notLines.remedy}`,
-      );
+    if (notLines !== null) warnings.push(notLinesText(path, notLines));
     if (doubtfulLine !== null)
       warnings.push(
         `${path} has irregular quotes in line ${doubtfulLine}, so a cut may fall inside a quoted ` +

@@ -1,4 +1,4 @@
-// Goal: `exec` gives what a command gives on the whole input, or warns.
+// Goal: `exec` gives what a command gives on the whole input, or refuses the job.
 // Method: compare with one run over the uncut input, in this process and on an embedded network.
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -84,10 +84,23 @@ describe.runIf(hasWasiC())('exec', () => {
     ['strict', 'concat', false],
   ] as const)('%s with %s depends on the cut: %s', async (mode, combine, depends) => {
     const input = Buffer.from(header + rows);
-    const { warnings, text } = await run(mode, { input, combine, header: true });
-    expect(warnings).toEqual(depends ? [expect.stringContaining('depends on where')] : []);
+    const options = { input, combine, header: true };
+    const { warnings, text } = await run(mode, options);
     const whole = resultOn(await linked(tool), [input], { args: ['tool', mode] });
-    if (!depends) expect(text() === `${whole}`).toBe(true);
+    expect([warnings, text() === `${whole}`]).toEqual([[], true]);
+    const code = await run(mode, { ...options, cut: 'lines' }).then(
+      () => null,
+      (error) => error.code,
+    );
+    expect(code).toBe(depends ? 'PROGRAM_CUT_DEPENDENT' : null);
+  });
+
+  test('refuses to cut a file that has no lines', async () => {
+    const input = Buffer.from(`\ufeff${header}${rows}`, 'utf16le');
+    await expect(run('filter', { input, cut: 'lines' })).rejects.toMatchObject({
+      code: 'PROGRAM_CUT_DEPENDENT',
+      message: expect.stringContaining('UTF-16'),
+    });
   });
 
   test('a growing data set continues with --header and --decompress, and verifies', async () => {

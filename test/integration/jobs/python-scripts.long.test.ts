@@ -125,12 +125,12 @@ describe('failures', () => {
   });
 });
 
-test('warns about a mean that is added up, but not about a sum of floats', async () => {
+test('refuses a mean that is added up, but not a sum of floats', async () => {
   const total =
     'import csv, sys\nv = [int(r["Cost Repair"]) / 7 + 0.1 for r in csv.DictReader(sys.stdin)]\nprint(sum(v)';
   const options = '--input birdstrikes.csv --header --combine sum';
-  const mean = await runSource(`${total} / len(v))`, `${options} -v`);
-  expect(mean.err).toMatch(/job.py runs once per item.*warning .*added up.*--cut whole/s);
+  const mean = await runSource(`${total} / len(v))`, `${options} --cut lines`);
+  expect(mean.err).toMatch(/PROGRAM_CUT_DEPENDENT .*added up.*--cut whole/s);
   expect(await runSource(`${total})`, options)).toMatchObject({
     exitCode: 0,
     err: expect.not.stringContaining('warning'),
@@ -139,18 +139,20 @@ test('warns about a mean that is added up, but not about a sum of floats', async
     'print(\'{"mean_delay": 1.5}\')',
     `--input ${flights} --cut whole --combine json`,
   );
-  expect(perFile.err).toMatch(/warning .*once per file.*`mean`/);
+  expect(perFile.err).toMatch(/PROGRAM_CUT_DEPENDENT .*once per file.*`mean`/s);
 });
 
 test.each(['--cut whole --header --input', '--cut whole --input', '--each'])(
-  'with %s and two files, warns about a maximum but not about a sum',
+  'with %s and two files, refuses a maximum but not a sum',
   async (options) => {
     put('parts/a.csv', 'n\n10\n20\n5\n7\n');
     put('parts/b.csv', 'n\n30\n1\n');
     for (const name of ['max', 'sum']) {
       const source = `import sys\nprint(${name}(map(int, sys.stdin.readlines()[1:])))`;
       const { err, exitCode } = await runSource(source, `${options} parts --combine sum`);
-      expect([exitCode, /warning .*once per file/.test(err)], err).toEqual([0, name === 'max']);
+      expect([exitCode, /once per file/.test(err)], err).toEqual(
+        name === 'max' ? [4, true] : [0, false],
+      );
     }
   },
 );

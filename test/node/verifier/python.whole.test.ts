@@ -251,19 +251,34 @@ describe('a script', () => {
     put('large.whl', zipSync({ 'large/__init__.py': code, 'large/data': new Uint8Array(17e6) }));
     put(
       'large.py',
-      'import large, sys\nopen("a.txt", "w"), open("/tmp/b", "w")\nprint(large.size)\nprint("bad row", file=sys.stderr)',
+      'import large, sys\nopen("/tmp/b", "w")\nprint(large.size)\nprint("bad row", file=sys.stderr)',
     );
     const { out, err } = await command(
       'python large.py --nodes 4 --with large.whl --receipt large.receipt',
     );
     expect(out, err).toBe('17000000\n');
-    expect(err).toMatch(
-      /discarded: `a.txt`\. .*--combine files.*standard error.*`bad row`.*errors.log.*--combine files/s,
-    );
+    expect(err).toMatch(/standard error.*`bad row`.*errors.log.*--combine files/s);
     expect(await withTools(read('large.receipt'))).toMatchObject({ code: null, warnings: [] });
     expect(
       [receipt, read('large.receipt')].map((one) => frontVersion(one, 'anwansi-python-receipt')),
     ).toEqual([1, 2]);
+  });
+
+  test('refuses a script whose files would be discarded', async () => {
+    await expect(python(utf8('open("a.txt", "w")'), on)).rejects.toThrow('discarded: `a.txt`');
+  });
+
+  test('runs a script that needs all lines on one item, or refuses it', async () => {
+    const top = utf8('import sys\nprint(max(map(int, sys.stdin)))');
+    const options = {
+      ...on,
+      input: utf8(`${' '.repeat(99)}7\n`.repeat(12_000)),
+      combine: 'sum',
+    } as const;
+    expect((await python(top, options)).text()).toBe('7\n');
+    await expect(python(top, { ...options, cut: 'lines' })).rejects.toMatchObject({
+      code: 'PROGRAM_CUT_DEPENDENT',
+    });
   });
 
   test('shows a source that is too long for the parameters', async () => {

@@ -8,14 +8,19 @@
  * - The *setting* (how to cut and combine, memory, accepted exit statuses) and the *side files* are
  *   linked into the program by `node/engines/wasi/`.
  * - Arguments and environment variables are the job's parameters.
- * - `node/verifier/exec/` warns if the result may differ from one run over the whole input.
+ * - `node/verifier/exec/` finds out whether the result differs from one run over the whole input. Such
+ *   a job runs as one item if its input fits, and is refused otherwise.
  *
  * A failure is reported with the place of its item in the input, and with the command's exit status.
  */
 
 import { joinBytes, sameBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { decompressedPath } from '../../../../protocol/input/numbered.ts';
-import { largeProgramBytesMax, parameterBytesMax } from '../../../../protocol/params.ts';
+import {
+  itemBytesMax,
+  largeProgramBytesMax,
+  parameterBytesMax,
+} from '../../../../protocol/params.ts';
 import { claimedJob } from '../../../../protocol/receipt/job/bundle.ts';
 import { programNameMax } from '../../../../protocol/wasm/manifest.ts';
 import { parseTime } from '../../../engines/wasi/clock.ts';
@@ -40,6 +45,7 @@ import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
 import { earlierReceipts } from '../../jobs/receipt-file.ts';
+import { cutDependent } from '../../jobs/submit.ts';
 import { explainCommand } from './explain.ts';
 import { unwrittenNote } from './unwritten.ts';
 
@@ -73,11 +79,16 @@ export type LinkedCommand = Required<Pick<JobWork, 'program' | 'parameters' | 'e
   readonly setting: CommandSetting;
   /** Returns warnings about the input, before any of it is run. */
   readonly checkInput?: (files: readonly InputFile[]) => Promise<readonly string[]>;
-  /** Runs if the input has several items. Returns a warning or null. */
+  /** Runs if the input has several items. Says how the result depends on the cut, if it does. */
   readonly checkCut: typeof checkCut;
   /** Runs if the measured items succeeded. */
   readonly checkOutput?: JobWork['preflight'];
+  /** Prepares the same job with `cut` set to `whole`. */
+  readonly whole: (context: EngineContext) => Promise<JobWork>;
 };
+
+/** Leaves room for the line that numbers an item. */
+const uncutBytesMax = itemBytesMax - 1_024;
 
 /** @throws JobError, CommandError, ClientError */
 export async function commandWork(
@@ -93,9 +104,12 @@ export async function commandWork(
     typeof request.module === 'string'
       ? await context.host.readCommand(request.module)
       : new Uint8Array(request.module);
-  const program = await programOf(module, setting, request, context);
+  const files = await sideFiles(request.file, 'file', context);
+  const program = await programOf(module, setting, files, request, context);
+  const whole: LinkedCommand['whole'] = (quiet) =>
+    commandWork({ ...request, file: files.map(asContent), cut: 'whole' }, quiet);
   return linkedWork(
-    { name, program, parameters, setting, checkCut, explain: explainCommand },
+    { name, program, parameters, setting, checkCut, explain: explainCommand, whole },
     request,
     context,
   );
@@ -128,33 +142,44 @@ export async function linkedWork(
   const problems = data === undefined ? await command.checkInput?.(files) : undefined;
   for (const text of problems ?? []) emit({ kind: 'warning', text });
   // An incremental run has several jobs, and one warning of each kind is enough.
-  let cutWarning: string | null = null;
+  let damage: string | null = null;
+  const refuse = (reason: string): Error =>
+    cutDependent(reason, `Nothing was submitted. To submit it anyway, add ${option('unchecked')}.`);
   let outputWarnings: readonly string[] = [];
   const preflight: JobWork['preflight'] = async (sandboxed, job, isPart) => {
     const { items, measured } = job;
+    if (damage !== null) throw refuse(damage);
     if (measured.unrun !== null || measured.items.some((item) => item.class !== null)) return [];
     const warnings: string[] = [];
     if (outputWarnings.length === 0) {
       outputWarnings = (await command.checkOutput?.(sandboxed, job, isPart)) ?? [];
       warnings.push(...outputWarnings);
     }
-    if (cutWarning !== null || !(isPart || hasSeveralParts(setting, items.count))) return warnings;
+    if (!(isPart || hasSeveralParts(setting, items.count))) return warnings;
     const item = async (): Promise<Uint8Array | null> => {
       const source = await items.source(items.largest ?? 0);
       return source.kind === 'file' ? sandboxed.files.read(source.path) : null;
     };
     const trial = { item, limits: measured.limits, sandbox: async () => sandboxed };
-    cutWarning = await command.checkCut({ ...setting, name }, trial);
-    return cutWarning === null ? warnings : [cutWarning, ...warnings];
+    const fault = await command.checkCut({ ...setting, name }, trial);
+    if (fault !== null) throw refuse(fault);
+    return warnings;
   };
+  const isOneFile = files.length === 1 && data === undefined && !setting.decompress;
+  const fitsOneItem = isOneFile && (files[0]!.bytes ?? Infinity) <= uncutBytesMax;
   const paths = named.map((file) => file.name);
   return {
     ...work,
     parameters,
-    input: cut === 'none' ? null : commandInput(files, setting),
+    input: cut === 'none' ? null : commandInput(files, setting, (text) => (damage ??= text)),
     data,
     isLawful: true,
     preflight,
+    // The user has seen the notes and warnings of this work already.
+    uncut:
+      fitsOneItem && request.cut === undefined
+        ? () => command.whole({ ...context, emit: () => {} })
+        : undefined,
     resultNote: (result) => (mayOmitFiles(setting) ? unwrittenNote(name, paths, result) : null),
     explain,
   };
@@ -164,11 +189,11 @@ export async function linkedWork(
 async function programOf(
   module: Uint8Array,
   setting: CommandSetting,
-  { file, since }: CommandRequest,
+  files: readonly SideFile[],
+  { since }: CommandRequest,
   context: EngineContext,
 ): Promise<Program> {
   const { cut, header, decompress } = setting;
-  const files = await sideFiles(file, 'file', context);
   const link = (linker: LinkerVersion): Promise<Program> =>
     commandProgram(module, { ...setting, linker }, files);
   if (setting.time !== undefined) return link(3);
@@ -321,6 +346,11 @@ export async function sideFiles(
         `${option('file')} embeds files in the program. To keep a data file out of the receipt, give it with ${option('each')}`,
     });
   return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** A file that has been read is passed on as its content, because a stream cannot be read again. */
+export function asContent({ name, bytes }: SideFile): JobFile {
+  return { name, data: bytes };
 }
 
 function checkNamesDiffer(files: readonly InputFile[], option: string): void {

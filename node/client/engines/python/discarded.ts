@@ -1,7 +1,8 @@
-/** Warns about output of a script that is not part of the result: files and standard error. */
+/** Finds output of a script that is not part of the result: refuses files, and warns about standard error. */
 import { concatBytes, utf8 } from '../../../../protocol/bytes.ts';
 import { cutText, oneLine } from '../../../base/text.ts';
 import type { CommandSetting } from '../../../engines/wasi/origin.ts';
+import { invalidOptions } from '../../../program/job-error.ts';
 import type { JobItems, Measured } from '../../../program/measure.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
 
@@ -12,6 +13,7 @@ const shownLength = 200;
 /**
  * Runs the measured items again. With `?` after the parameters, the shim ends each run with a trap
  * that lists the discarded output (programs/runtime/python/shim/abi.c).
+ * @throws JobError USAGE
  */
 export async function discardedWarnings(
   { name, header, cut, combine }: CommandSetting,
@@ -43,6 +45,11 @@ export async function discardedWarnings(
     if ((used += fuel) > trialFuelMax) break;
   }
   const keep = `${option('combine')} files ${option('out')} FOLDER`;
+  if (files)
+    throw invalidOptions(
+      `${name} writes files that would be discarded: ${oneLine(files)}`,
+      `To keep them, use ${keep}. Write temporary files to /tmp, or add ${option('unchecked')}.`,
+    );
   // With --each, two items must not write to the same path.
   const redirect =
     cut === 'each'
@@ -52,10 +59,8 @@ export async function discardedWarnings(
     combine === 'sum' || combine === 'json'
       ? ' in a separate job, because that option does not add up the outputs'
       : '';
+  if (!errors) return [];
   return [
-    files &&
-      `${name} writes files that will be discarded: ${oneLine(files)}. To keep them, use ${keep}. Write temporary files to /tmp`,
-    errors &&
-      `${name} prints to standard error, which will be discarded: \`${oneLine(cutText(errors, shownLength))}\`. To keep it, ${redirect} and use ${keep}${when}`,
-  ].flatMap((warning) => warning || []);
+    `${name} prints to standard error, which will be discarded: \`${oneLine(cutText(errors, shownLength))}\`. To keep it, ${redirect} and use ${keep}${when}`,
+  ];
 }

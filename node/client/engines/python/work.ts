@@ -5,8 +5,8 @@
  * `../exec/`. The host links the program (`node/engines/python/`), because that needs files and a cache.
  *
  * - This file reads the script and its *added modules*: .py files, package folders and wheels.
- * - `node/verifier/python/cut-check.ts` warns about a script that seems to expect the whole input.
- * - `discarded.ts` warns about output that is lost, and `dependencies.ts` about missing packages.
+ * - `node/verifier/python/cut-check.ts` detects a script that seems to expect the whole input.
+ * - `discarded.ts` finds output that would be lost, and `dependencies.ts` warns about missing packages.
  * - `explain.ts` shows the traceback of a failure, with advice for common exceptions.
  *
  * The source is public: validators and readers of the receipt see it.
@@ -32,6 +32,7 @@ import { type JobFile, openFiles } from '../../jobs/open-files.ts';
 import { keepsFiles } from '../../jobs/outputs.ts';
 import { earlierReceipts } from '../../jobs/receipt-file.ts';
 import {
+  asContent,
   checkLength,
   type InvocationRequest,
   type LinkedCommand,
@@ -64,6 +65,11 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
       throw invalidOptions(`${option('env')}: ${reserved} is reserved`, 'Choose another name.');
   const files = await sideFiles(request.file, 'file', context);
   const added = await readAdded(request.with, context);
+  const read = {
+    script: asContent(script),
+    file: files.map(asContent),
+    with: added.map(asContent),
+  };
   const { args } = request;
   const text = requireText(name, script.bytes);
   const missing = await missingDependencies(text, added);
@@ -101,6 +107,7 @@ export async function scriptWork(request: ScriptRequest, context: EngineContext)
     checkOutput: (sandboxed, sample) =>
       discardedWarnings({ ...setting, name }, sandboxed, sample, option),
     explain: explainScript({ ...setting, name }, context),
+    whole: (quiet) => scriptWork({ ...request, ...read, cut: 'whole' }, quiet),
   };
   return linkedWork(command, request, context);
 }
