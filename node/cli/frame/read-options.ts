@@ -64,7 +64,7 @@ export const readOptions = {
   accept: {
     kind: 'repeated',
     placeholder: 'LOSS',
-    describe: `Continue despite this problem in a file: ${lossKinds.join(', ')}.`,
+    describe: `Continue despite this problem: ${lossKinds.join(', ')}.`,
   },
 } as const;
 

@@ -31,8 +31,8 @@ export async function explainQuery(
   const opened = await openQuery(request, engine);
   const session = await localSession(engine, context);
   const query = { ...opened, tables: await localTables(opened, session) };
-  const run =
-    obstacle === null ? ((await privateJob(query)) ?? stagedPlan(query)) : await singleJob(query);
+  const single = values.since === undefined ? await privateJob(query) : null;
+  const run = single ?? (obstacle === null ? stagedPlan(query) : await singleJob(query));
   if (run === null) throw tooLargeForOneJob('the tables are too large for one job', obstacle!);
   run.notes.forEach(output.warn);
   (await comparedDialects(query, session, engine.host.openScratch)).forEach(output.warn);

@@ -92,7 +92,8 @@ export async function describeTable(
   context: Context,
 ): Promise<void> {
   const { output } = context;
-  const print = await resultPrinter('DESCRIBE', values, context);
+  // Its rows are not written back to a table, so they need no warnings about that.
+  const print = await resultPrinter('DESCRIBE', { ...values, table: [] }, context);
   const opened = await openQuery(request, engine);
   if (values.head !== undefined) {
     if (

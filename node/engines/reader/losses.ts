@@ -13,18 +13,23 @@ const consequences = {
   'merged-cells': 'to read the other cells as NULL',
   'zero-formulas': 'to read the zeros',
   rounding: 'to store the rounded number',
+  disclosure: 'to save such a receipt',
 } as const;
 
 export type LossKind = keyof typeof consequences;
 export const lossKinds = Object.keys(consequences) as readonly LossKind[];
 
 export type LossOptions = {
-  /** The kinds of loss in a file that do not stop the work, such as `['totals']`. */
+  /** The kinds of loss that do not stop the work, such as `['totals']`. */
   readonly accept?: readonly LossKind[] | undefined;
 };
 
 /** @param text - What was found and where, and how to correct the file. */
 export type ReportLoss = (kind: LossKind, text: string) => void;
+
+export function acceptAdvice(kind: LossKind): string {
+  return `${consequences[kind]}, add --accept ${kind}`;
+}
 
 /** Validates the option `accept` of a submitter, who accepts nothing by default. */
 export function acceptedLosses(
@@ -48,9 +53,6 @@ export function lossCheck(
   return (kind, text) => {
     if (accept === undefined) note(text);
     else if (!accept.includes(kind))
-      throw new SqlError(
-        'INPUT_LOSS',
-        `${path}: ${text}; ${consequences[kind]}, add --accept ${kind}`,
-      );
+      throw new SqlError('INPUT_LOSS', `${path}: ${text}; ${acceptAdvice(kind)}`);
   };
 }

@@ -5,6 +5,7 @@
  */
 
 import { itemBytesMax } from '../../../protocol/params.ts';
+import { singleJobFault } from './planner/job-faults.ts';
 import type { LoweredQuery } from './planner/lower.ts';
 import { partialSums, splitQuery } from './planner/split.ts';
 import { oneItemBytesMax } from './planner/stages/one-item.ts';
@@ -14,7 +15,7 @@ import { keepsFileOrder, type PlanKnowledge } from './stages/advice.ts';
 /** Above this size, sums run in two stages, whose items are transferred and computed in parallel. */
 const summedItemBytesMax = 4 * 1024 * 1024;
 
-/** A single job is chosen only if its receipt reveals nothing but the result. */
+/** A single job is chosen only if it is right, and its receipt reveals nothing but the result. */
 export function defaultForm(
   query: LoweredQuery,
   tables: PlanKnowledge['tables'],
@@ -22,6 +23,7 @@ export function defaultForm(
   if (tables.length > 1) return 'stages';
   const { name, bytes } = tables[0]!;
   const split = splitQuery(query.text, query.select, query.names, name);
+  if (singleJobFault(query, typeof split !== 'string') !== null) return 'stages';
   if (typeof split === 'string')
     return bytes <= Math.min(oneItemBytesMax(query), itemBytesMax) ? 'job' : 'stages';
   if (split.disclosure === null) return 'job';

@@ -35,7 +35,7 @@ import {
   type ReadItem,
 } from '../../program/input.ts';
 import { nameKey } from '../reader/column-names.ts';
-import type { LossOptions } from '../reader/losses.ts';
+import { acceptAdvice, type LossKind, type LossOptions } from '../reader/losses.ts';
 import {
   currentVersions,
   pickVersions,
@@ -85,7 +85,7 @@ export const noRows = utf8('\\z\n');
  * The largest table becomes the input. The others are read immediately, and linked into the program.
  * @param sources - Those with `data` are data sets.
  * @param obstacle - Why the query does not run in stages, for a user who would expect that. It is named
- *   if the tables are too large, and a warning then says what the receipt reveals.
+ *   if one job is too small, would give a wrong result, or would reveal more than the result.
  * @throws SqlError, InputError, ClientError
  */
 export async function sqlJob(
@@ -117,7 +117,9 @@ export async function sqlJob(
     plan = made;
     const tables = [table, ...linked];
     const notes = [...checkTables(made, tables, options), ...warningsOf({ ...request, tables })];
-    return obstacle === undefined ? notes : [...notes, ...disclosureWarning(made)];
+    if (obstacle === undefined) return notes;
+    checkSingleJob(made, obstacle, accept);
+    return [...notes, ...disclosureWarning(made)];
   });
   return {
     program: withTables(engine, linked),
@@ -143,6 +145,25 @@ type SingleJobQuery = VersionedQuery & { readonly obstacle?: string | undefined 
 export function tooLargeForOneJob(reason: string, obstacle: string | undefined): SqlError {
   const advice = obstacle === undefined ? '' : `; it can run in stages, but not with ${obstacle}`;
   return new SqlError('SQL_TOO_LARGE', `${reason}${advice}`);
+}
+
+/** @param advice - From `LoweredQuery.arbitrary`. */
+export function arbitraryRowError(advice: string, finding: string): SqlError {
+  const option = 'To accept SQLite’s choice, add --dialect sqlite';
+  return new SqlError('SQL_ARBITRARY_ROW', `${advice}. ${finding}. ${option}`);
+}
+
+/** Refuses the problems that the client otherwise avoids with stages or a trial run. */
+function checkSingleJob(plan: SqlPlan, obstacle: string, accept: readonly LossKind[] = []): void {
+  const lead = `with ${obstacle}, the query runs as a single job`;
+  if (plan.fault !== null) throw new SqlError('SQL_UNSUPPORTED', `${lead}, where ${plan.fault}`);
+  if (plan.arbitrary !== undefined)
+    throw arbitraryRowError(plan.arbitrary, `With ${obstacle}, no trial run checks those rows`);
+  if (plan.disclosesRows && !accept.includes('disclosure'))
+    throw new SqlError(
+      'SQL_DISCLOSURE',
+      `${lead}, whose receipt would reveal ${plan.disclosure}: run it in stages instead, or, ${acceptAdvice('disclosure')}`,
+    );
 }
 
 export function disclosureWarning({ disclosure }: SqlPlan): readonly string[] {

@@ -32,6 +32,8 @@ export type QueryReading = ReadOptions &
     readonly oneItem?: true | undefined;
     /** Shows dates as the file spells them in either dialect, to compare the two. No receipt has it. */
     readonly asWritten?: true | undefined;
+    /** Fails where a value would come from one of several rows that differ. No receipt has it. */
+    readonly checksRows?: true | undefined;
   };
 
 /** How a query uses a column. Version 1 has only `use`. */

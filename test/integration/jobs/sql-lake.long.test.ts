@@ -65,9 +65,9 @@ test.skipIf(lacksS3 || lacksNats)(
     const again = await done(...sql, '--nodes', '4');
     expect([again.data.rows, again.warnings]).toEqual([rows, []]);
     for (const single of [['--since', 'all'], ['--detach']])
-      expect(`${(await done(...sql, ...api, ...single)).warnings}`).toContain(
-        'its receipt reveals',
-      );
+      expect(
+        `${(await done(...sql, ...api, ...single, '--accept', 'disclosure')).warnings}`,
+      ).toContain('its receipt reveals');
 
     const verify = [
       'verify',

@@ -1,7 +1,7 @@
 // Goal: a query in stages gives the right rows on any network, survives lost values and expensive items,
 // and has a receipt that reveals only its result.
 // Method: the library on embedded networks. Hidden cells contain the word "secret", and each search for it
-// is repeated on the single-job receipt of `runSql`, where it must be found.
+// is repeated on the receipt of a single job, where it must be found.
 
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
@@ -54,6 +54,8 @@ const small = { orders: orders['one item'], customers };
 const hasSecret = (receipt: Uint8Array): boolean =>
   /secret\d/.test(Buffer.from(receipt).toString('latin1'));
 
+const disclosing = { loss: 1e-15, accept: ['disclosure'] } as const;
+
 async function byGenerator(request: SqlRequest) {
   const notes: string[] = [];
   for await (const event of runSql(request, network))
@@ -84,10 +86,9 @@ describe('a receipt reveals only the result', () => {
       expect([rows, hasSecret(receipt), warnings], size).toEqual([expected, false, []]);
       expect(isStaged(receipt), size).toBe(query === join || size === '18 MB');
     }
-    const { receipt, notes } = await byGenerator({
-      query,
-      tables: { orders: orders['three items'], ...others },
-    });
+    const request = { query, tables: { orders: orders['three items'], ...others } };
+    expect(hasSecret((await byGenerator(request)).receipt!)).toBe(false);
+    const { receipt, notes } = await byGenerator({ ...request, ...disclosing });
     expect([isStaged(receipt!), hasSecret(receipt!)]).toEqual([false, true]);
     expect(notes).toEqual([expect.stringContaining('its receipt reveals more than the result')]);
   });
@@ -107,7 +108,7 @@ describe('a receipt reveals only the result', () => {
     const { rows, receipt, warnings } = await sql(query, { ...network, tables: { staff } });
     expect([rows[0]!.mean, warnings]).toEqual([salary / 2 + 1, []]);
     expect([hasSalary(receipt), isStaged(receipt)]).toEqual([false, inStages]);
-    const single = await byGenerator({ query, tables: { staff } });
+    const single = await byGenerator({ query, tables: { staff }, ...disclosing });
     expect(hasSalary(single.receipt!)).toBe(true);
     expect(single.notes).toEqual([expect.stringContaining('single cells')]);
   });
@@ -133,14 +134,17 @@ describe('a receipt reveals only the result', () => {
     ).rejects.toThrow('would contain intermediate rows');
   });
 
-  test('or a warning says why not', async () => {
+  test('or the query is refused, if it must be one job', async () => {
     const options = { ...network, loss: 1e-15 };
-    const { rows, jobs, warnings } = await sql(join, { ...options, tables: small });
-    expect([rows, jobs.length, warnings]).toEqual([
-      joined,
-      1,
-      [expect.stringContaining('reveals')],
-    ]);
+    await expect(sql(join, { ...options, tables: small })).rejects.toMatchObject({
+      code: 'SQL_DISCLOSURE',
+      message: expect.stringContaining('all of customers'),
+    });
+    const first = await sql('select card from orders order by 1 limit 1', {
+      ...options,
+      tables: { orders: orders['three items'] },
+    });
+    expect([first.rows, hasSecret(first.receipt)]).toEqual([[{ card: 'a' }], false]);
     const large = sql('select median(customer) from orders', {
       ...options,
       tables: { orders: orders['18 MB'] },

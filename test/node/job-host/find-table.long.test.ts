@@ -81,12 +81,13 @@ test('the command reads S3 in FROM and in --table, and a local copy verifies', a
   expect(verified.exitCode, verified.err).toBe(0);
 });
 
-test('the library reads S3, but with `tables` only the given names', async () => {
+test('the library reads S3, but only what `tables` names', async () => {
   for (const [name, value] of Object.entries({ ...environment, HOME: place.directory }))
     vi.stubEnv(name, value);
   const network = await startNetwork({ seats: 4 });
   onTestFinished(() => network.stop());
-  const query = "select sum(n) as total from 's3://lake/t/*.csv'";
-  expect((await sql(query, network)).rows).toEqual([{ total: 2 }]);
-  await expect(sql(query, { ...network, tables: {} })).rejects.toMatchObject({ code: 'SQL_TABLE' });
+  const tables = { t: 's3://lake/t/*.csv' };
+  const { rows } = await sql('select sum(n) as total from t', { ...network, tables });
+  expect(rows).toEqual([{ total: 2 }]);
+  await expect(sql(`from '${tables.t}'`, network)).rejects.toMatchObject({ code: 'SQL_TABLE' });
 });

@@ -235,10 +235,24 @@ export const choices: Choice[] = [
     fields: [],
     expect: 'caution',
     says: /ran in stages, with a plan that may not be the default/,
+    reports: changing({ ...total, query: 'select group_concat(id) from costs' }, { form: 'file' }),
+  },
+  {
+    name: 'a single job whose filter changes the order of the rows',
+    fields: [],
+    expect: 'caution',
+    says: /ran as a single job/,
     reports: changing(
-      { ...total, query: 'select group_concat(id) from costs where id in (2, 1)' },
-      { form: 'file' },
+      { ...total, form: 'file', query: 'select group_concat(id) from costs where id in (2, 1)' },
+      { form: 'job' },
     ),
+  },
+  {
+    name: 'accepting a row of totals',
+    fields: ['--accept'],
+    expect: 'caution',
+    says: /is a total of rows above/,
+    reports: changing(total, { tables: { costs: 'id,amount\na,5\nb,9\nTotal,14\n' } }),
   },
   {
     name: 'a plan of another query',

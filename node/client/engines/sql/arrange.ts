@@ -6,7 +6,6 @@ import { limit } from '../../../base/async.ts';
 import {
   privateJob,
   type SingleRun,
-  singleJob,
   stagedPlan,
   type TableRemarks,
 } from '../../../engines/sql/choose-run.ts';
@@ -21,8 +20,6 @@ import { comparedDialects, lacksFuel } from './trial-runs.ts';
 import { rowUpload, type UploadedTable, uploadTables } from './upload-tables.ts';
 
 export type QueryPreference = {
-  /** Runs one job whenever the tables allow it, even if its receipt reveals more than the result. */
-  readonly prefersOneJob?: boolean;
   /** For tests: forces stages, and divides their size targets by this factor. */
   readonly shrink?: number;
 };
@@ -36,14 +33,19 @@ export async function arrangeQuery(
 ): Promise<Arrangement> {
   const { signal, option, emit } = given;
   const obstacle = obstacleToStages(plan, option);
-  if (obstacle !== null)
+  const { sources, shrink } = opened;
+  const fileBytes = inputs[0]!.files.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
+  const mayNeedStages = inputs.length > 1 || fileBytes > itemBytesMax;
+  // A small table may fit into one item, which reveals nothing. Otherwise its files are read again.
+  const triesOneItem =
+    !mayNeedStages &&
+    inputs[0]!.files.every(({ bytes }) => bytes !== null) &&
+    !opened.accept?.includes('disclosure');
+  if (obstacle !== null && !triesOneItem)
     return { kind: 'job', changes: await linkedWork(opened, obstacle, signal) };
   const startedAt = Date.now();
   const session = { ...given, gateway: limitedGateway(given.gateway) };
-  const { sources, prefersOneJob, shrink } = opened;
-  const fileBytes = inputs[0]!.files.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
-  const mayNeedStages = inputs.length > 1 || fileBytes > itemBytesMax;
-  const warming = mayNeedStages && !prefersOneJob ? warmUp(opened.engine, session) : null;
+  const warming = mayNeedStages ? warmUp(opened.engine, session) : null;
   const tables = await uploadTables(
     inputs,
     sources.map(({ data }) => data),
@@ -51,12 +53,13 @@ export async function arrangeQuery(
     session,
   ).finally(() => warming);
   const request = { ...opened, tables };
-  const single =
-    shrink === undefined ? await (prefersOneJob ? singleJob : privateJob)(request) : null;
+  const single = shrink === undefined ? await privateJob(request) : null;
   const run =
     single === null || (await lacksFuel(single, request, session))
       ? { ...stagedPlan(request), lacksFuel: single !== null }
       : single;
+  if (obstacle !== null && run.kind === 'stages')
+    return { kind: 'job', changes: await linkedWork(opened, obstacle, signal) };
   const warnings = await comparedDialects(request, session, session.host.openScratch);
   const warned = <Run extends TableRemarks>(one: Run): Run => ({
     ...one,

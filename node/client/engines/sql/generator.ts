@@ -48,8 +48,8 @@ export async function sqlEngine(): Promise<Uint8Array> {
 
 /**
  * Runs a query through a node, and yields its progress and its result as events.
- * A query that fits one job runs as one, and the `notes` of `prepared` say what its receipt reveals. A
- * larger query runs in stages: each job has its events, and `ended` has the receipt of all of them.
+ * It is planned as by `sql`, so its receipt reveals only the result. If it runs in stages, each job has its
+ * events, and `ended` has the receipt of all of them.
  * @throws SqlError with a code; JobError if a stage fails; the errors of `runJob`
  */
 export function runSql(
@@ -58,10 +58,10 @@ export function runSql(
 ): AsyncGenerator<SqlEvent, void, undefined> {
   const names = ['query', 'tables', 'engine', 'dialect', 'params', 'sqlVersion', 'accept'];
   checkJobCall('runSql', request, options, [...names, ...readOptionNames]);
-  return queryEvents(request, options, { prefersOneJob: true });
+  return queryEvents(request, options);
 }
 
-/** Like `runSql`, but by default the receipt reveals only the result. */
+/** Like `runSql`, but it can also read tables of the network. */
 export async function* queryEvents(
   request: SqlRequest,
   options: RunOptions,

@@ -16,10 +16,13 @@ export async function sourcesOf(
   const sources: SqlSource[] = [];
   for (const name of names) {
     const own = given.filter(([table]) => isSameTable(name, table));
-    // With `tables`, a query from an untrusted user cannot name other files of this computer.
-    const files = tables === undefined ? [name] : own.flatMap(([, source]) => listOf(source));
+    // A name in the query is never a path, because the query may come from an untrusted user.
+    const files = own.flatMap(([, source]) => listOf(source));
     if (files.length === 0)
-      throw new SqlError('SQL_TABLE', `the query reads ${name}, for which no file is given`);
+      throw new SqlError(
+        'SQL_TABLE',
+        `the query reads ${name}, for which the option tables has no file`,
+      );
     sources.push({ name, files: await openFiles(files, name, host.findTable) });
   }
   return sources;

@@ -18,7 +18,7 @@ export type QueryOptions = CallOptions &
   ReadOptions &
   LossOptions &
   QueryChoices & {
-    /** The files of each table. Without it, names in the query are paths, as in `FROM 'a.csv'`. */
+    /** The files of each table. The query can read no other file. */
     readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
     /** In Node: data sets, each as the table of its name. */
     readonly data?: string | readonly string[] | undefined;

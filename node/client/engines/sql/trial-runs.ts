@@ -2,6 +2,7 @@
 
 import { fuelCallMax } from '../../../../protocol/params.ts';
 import { dialectWarning } from '../../../engines/sql/agreement.ts';
+import { checkArbitraryRows } from '../../../engines/sql/arbitrary-rows.ts';
 import {
   privateJob,
   type QueryTables,
@@ -62,13 +63,16 @@ export async function lacksFuel(
   }
 }
 
-/** @param openScratch - Is called for each run, if there is any. */
-export function comparedDialects(
+/**
+ * Refuses a result that comes from an arbitrary row, and returns the warning about the dialects.
+ * @param openScratch - Is called for each run, if there is any. @throws SqlError
+ */
+export async function comparedDialects(
   query: LoadedQuery,
   session: Pick<LocalSession, 'executor' | 'files' | 'signal'>,
   openScratch: () => Promise<Scratch>,
 ): Promise<readonly string[]> {
-  return dialectWarning(query, async (one) => {
+  const resultOf = async (one: LoadedQuery): Promise<Uint8Array | null> => {
     const run = (await privateJob(one)) ?? stagedPlan(one);
     const scratch = await openScratch();
     try {
@@ -87,5 +91,7 @@ export function comparedDialects(
     } finally {
       await scratch.close();
     }
-  });
+  };
+  await checkArbitraryRows(query, resultOf);
+  return dialectWarning(query, resultOf);
 }

@@ -13,7 +13,7 @@
  * - Other queries run in stages (`network-stages.ts`). `node/engines/sql/stages/` plans them and packs their items.
  *   `stage-job.ts` runs each job and fetches its values, which wait in scratch space for the next stage.
  * - Where stages are not possible, the largest table is the input of one job, and the others are linked
- *   into SQLite. A warning says what that receipt reveals.
+ *   into SQLite. If that receipt would reveal rows, the user has to accept that.
  *
  * `local.ts` runs the same jobs in this computer's sandbox, without a network. `reexecute.ts` does that
  * for the stages of a receipt.

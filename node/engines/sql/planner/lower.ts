@@ -32,6 +32,8 @@ export type LoweredQuery = {
   readonly warnings: readonly string[];
   /** Some places where SQLite's meaning is likely to surprise. Empty if the user has named a dialect. */
   readonly differences: readonly string[];
+  /** The first place where a value can come from an arbitrary row, unless the user has named a dialect. */
+  readonly arbitrary: string | undefined;
   /** The types of the result's columns; empty in version 1. */
   readonly types: readonly TypedExpr[];
   /** The same as a code for the result (`../result-types.ts`), in versions that record it. */
@@ -60,12 +62,13 @@ export function lowerQuery(
       `USING and NATURAL compare more than ${joinedColumnsMax} columns`,
     );
   const { dialect } = query.settings;
-  const { types = {}, asWritten } = (options ?? {}) as QueryReading;
+  const { types = {}, asWritten, checksRows = false } = (options ?? {}) as QueryReading;
   const rules: TypeRules = {
     hasCorrections: features.corrections,
     isDialectNamed: dialect !== undefined,
     isDeclared: ({ name }) => Object.keys(types).some((key) => nameKey(key) === nameKey(name)),
     isStrict: dialect === 'duckdb',
+    checksRows,
   };
   const typed = features.types
     ? rewriteTypes(statement, written, rules, rules.isStrict ? duckdbRules : undefined)
@@ -105,6 +108,7 @@ export function lowerQuery(
     read,
     warnings: typed?.warnings ?? [],
     differences: typed?.differences ?? [],
+    arbitrary: typed?.arbitrary,
     types: typed?.types ?? [],
     resultTypes: resultTypes?.map(typeCode).join(''),
     showsIso: dialect === 'duckdb' && !asWritten,

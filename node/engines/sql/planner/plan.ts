@@ -28,12 +28,13 @@ import { currentVersions, plannerFeatures, type SqlVersions } from '../features.
 import { byName } from '../linked-tables.ts';
 import type { SqlTable } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';
-import { lowerQuery, outlineQuery } from './lower.ts';
+import { singleJobFault } from './job-faults.ts';
+import { type LoweredQuery, lowerQuery, outlineQuery } from './lower.ts';
 import type { SqlNames } from './names.ts';
 import { wholeSteps, writeParameters } from './parameters.ts';
 import type { SqlQuery } from './parse.ts';
 import { plannedTable } from './planned-table.ts';
-import { type SqlSplit, splitQuery } from './split.ts';
+import { partialExtremes, partialSums, type SqlSplit, splitQuery } from './split.ts';
 import { textOf } from './syntax.ts';
 
 export type SqlPlan = {
@@ -42,6 +43,11 @@ export type SqlPlan = {
   readonly whyWhole: string | null;
   /** What the receipt would reveal beyond the result; null if nothing. */
   readonly disclosure: string | null;
+  /** Whether that is more than the query's own result for each part of the input. */
+  readonly disclosesRows: boolean;
+  /** Why the result may be wrong, if only stages would compute it correctly. */
+  readonly fault: string | null;
+  readonly arbitrary: LoweredQuery['arbitrary'];
   /** A human-readable description of the steps. */
   readonly explanation: readonly string[];
   /** Each column that the query reads. */
@@ -61,12 +67,8 @@ export type SqlPlanSettings = {
 export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
   const { input, linked, options, versions = currentVersions } = settings;
   const tables = [input, ...byName(linked)];
-  const { text, select, names, uses, read, warnings, showsIso, resultTypes } = lowerQuery(
-    query,
-    tables,
-    options,
-    versions,
-  );
+  const lowered = lowerQuery(query, tables, options, versions);
+  const { text, select, names, uses, read, warnings, showsIso, resultTypes } = lowered;
   const split = splitQuery(text, select, names, input.name, plannerFeatures(versions).corrections);
   const finishes =
     plannerFeatures(versions).stages && (options as QueryReading | null)?.oneItem === true
@@ -119,6 +121,9 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
     parameters,
     whyWhole,
     disclosure: hidden.join(', and ') || null,
+    disclosesRows: hidden.some((one) => one !== partialSums && one !== partialExtremes),
+    fault: singleJobFault(lowered, typeof split !== 'string'),
+    arbitrary: lowered.arbitrary,
     explanation: told,
     uses,
     warnings,

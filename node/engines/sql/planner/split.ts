@@ -239,7 +239,6 @@ function hiddenInGroups(
 ): string | null {
   if (/[A-Z]/.test(states)) return 'the values behind DISTINCT aggregates';
   if (core.having !== undefined) return 'the groups that HAVING removes';
-  if (/[lg]/.test(states)) return 'the smallest or largest values of parts of the input';
   if (!names.outputs.all.every(({ expr }) => showsItsAggregate(expr!)))
     return 'the counts and sums behind its computed columns';
   const shown = names.outputs.all.map(({ expr }) => identity(expr!));
@@ -248,8 +247,10 @@ function hiddenInGroups(
 
 /** The sum of a group with one row in a part is that row's cell. */
 export const partialSums = 'exact sums or counts of parts of the input, which can be single cells';
+export const partialExtremes = 'the smallest or largest values of parts of the input';
 
-function hiddenInSums({ names }: Splitter, states: string): string | null {
+function hiddenInParts({ names }: Splitter, states: string): string | null {
+  if (/[lg]/.test(states)) return partialExtremes;
   const isRounded = (expr: Expr): boolean =>
     hasAggregate(expr) && !(isCall(expr) && isAggregate(expr));
   const hasOnlyCounts = /^[cn]*$/.test(states);
@@ -425,7 +426,7 @@ function splitGroups(splitter: Splitter, groupBy: readonly Expr[]): SqlSplit {
     disclosure:
       hiddenInGroups(splitter, groupBy, states) ??
       hiddenByOrder(shape) ??
-      hiddenInSums(splitter, states),
+      hiddenInParts(splitter, states),
     explanation: [
       ...[...told, ...(partial === '' ? [] : [`each item: ${partial}`])],
       `each item: ${gathered.join('; ')}`,

@@ -239,7 +239,13 @@ const numbers = new Uint8Array(Float64Array.of(1, 2, 3, 4, 5).buffer);
 const sales = { t: bytesOf(salesText) };
 
 test.each<[string, string | RegExp, (options: CallOptions) => Promise<unknown>]>([
-  ['a missing file', 'INPUT_NOT_FOUND', (o) => sql("select * from '/no/such.csv'", o)],
+  ['a missing file', 'INPUT_NOT_FOUND', (o) => sql('from t', { ...o, tables: { t: '/no.csv' } })],
+  ['a path in the query', 'SQL_TABLE', (o) => sql(`from '${put('own.csv', salesText)}'`, o)],
+  [
+    'a row of totals',
+    'INPUT_LOSS',
+    (o) => sql('from t', { ...o, tables: { t: bytesOf('k,n\na,5\nb,9\nTotal,14\n') } }),
+  ],
   [
     'a table that is not listed',
     'SQL_TABLE',

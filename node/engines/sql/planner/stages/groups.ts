@@ -148,7 +148,7 @@ function withoutSets(
   });
 }
 
-const orderDependent =
+export const orderDependent: RegExp =
   /^(group_concat|string_agg|json_group_\w+|row_number|ntile|lag|lead|\w+_value)$/;
 
 function warnOfOrder({ warnings }: Planning, { order }: OrderedRows, calls: readonly Term[]): void {

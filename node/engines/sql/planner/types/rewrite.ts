@@ -78,7 +78,7 @@ import {
 } from './typed.ts';
 import {
   hasOneRow,
-  looseColumn,
+  looseColumns,
   plainItem,
   shadowedAliases,
   ungroupedColumn,
@@ -101,6 +101,7 @@ export function rewriteTypes(
   readonly usages: ReadonlyMap<SqlOrigin, ColumnUsage>;
   readonly warnings: readonly string[];
   readonly differences: readonly string[];
+  readonly arbitrary: string | undefined;
   readonly types: readonly TypedExpr[];
 } {
   const rewriter = new TypeRewriter(query.text, query.select, names, rules, strict);
@@ -114,6 +115,7 @@ export function rewriteTypes(
     usages: rewriter.usages,
     warnings: [...rewriter.warnings.values()],
     differences: rewriter.differences,
+    arbitrary: rewriter.arbitrary,
     types: rewriter.subquery(query.select).values,
   };
 }
@@ -141,11 +143,17 @@ function selectFrom(query: string, list: readonly string[]): string {
   return `select * from (with "typed rows"(${columns}) as (${query}) select ${list.join(', ')} from "typed rows")`;
 }
 
+/** The value that all rows have. The query fails if they differ. */
+function agreedValue(text: string): string {
+  return `only_value(min(${text}), count(distinct ${text}) + max((${text}) is null))`;
+}
+
 class TypeRewriter implements QueryTyper {
   readonly usages = new Map<SqlOrigin, ColumnUsage>();
   /** Each kind of warning, with the first place that it applies to. */
   readonly warnings = new Map<string, string>();
   readonly differences: string[] = [];
+  arbitrary: string | undefined;
   readonly rules: TypeRules;
   readonly strict: StrictRules | undefined;
   readonly #grouped: Select[] = [];
@@ -157,6 +165,8 @@ class TypeRewriter implements QueryTyper {
   readonly #converted = new Map<Expr, TypedExpr>();
   readonly #edits = new Map<Select, readonly SqlEdit[]>();
   readonly #shadowed: ReadonlyMap<AstNode, Expr>;
+  /** With `checksRows`, the columns that are neither grouped nor aggregated. */
+  readonly #checked = new Set<AstNode>();
   #steps = 0;
   /** Of expressions, also through the columns of subqueries. */
   #depth = 0;
@@ -177,6 +187,8 @@ class TypeRewriter implements QueryTyper {
         coresOf(node).some((core) => core.type === 'SelectFrom' && core.groupBy)
       )
         this.#grouped.push(node);
+      if (node.type === 'Select' && rules.checksRows)
+        for (const one of looseColumns(node, names, this.#shadowed, true)) this.#checked.add(one);
       return false;
     });
     this.#text = text;
@@ -215,13 +227,15 @@ class TypeRewriter implements QueryTyper {
     const edits = this.clause(select);
     if (!this.rules.hasCorrections || hasOneRow(select)) return edits;
     if (!this.strict) {
-      // Without a named dialect, the comparison with DuckDB finds out whether it has several rows.
+      if (select.orderBy) return edits;
       const advice =
         'a subquery that is used as a value gives an arbitrary row if it has several; aggregate it, or add LIMIT 1';
-      if (!select.orderBy && this.rules.isDialectNamed) this.warn(select.span, advice);
-      return edits;
+      if (this.rules.isDialectNamed) this.warn(select.span, advice);
+      else this.arbitrary ??= withPosition(select.span, advice);
+      if (!this.rules.checksRows) return edits;
     }
-    const only = (text: string): string => `only_value(min(${text}), count(*))`;
+    const only = (text: string): string =>
+      this.strict ? `only_value(min(${text}), count(*))` : agreedValue(text);
     // Stages can run a correlated aggregate once for each key, but not a nested query.
     const item = plainItem(select, this.#names);
     if (item === undefined)
@@ -273,7 +287,7 @@ class TypeRewriter implements QueryTyper {
     // TRUE and FALSE are names too.
     return field === undefined
       ? computed('integer', text, { isTruth: true })
-      : referenceTo(this.#fieldType(field), text);
+      : referenceTo(this.#fieldType(field), this.#checked.has(name) ? agreedValue(text) : text);
   };
 
   readonly subquery = (source: Select | InTableExpr): ValueRow => {
@@ -556,10 +570,22 @@ class TypeRewriter implements QueryTyper {
     const edits =
       core.type === 'SelectValues'
         ? this.#valueEdits(core, own)
-        : [...columns, ...this.#sourceEdits(core)];
+        : [...columns, ...this.#checkedStars(core), ...this.#sourceEdits(core)];
     if (!isWrapped) return edits;
     const list = outer.map((text, at) => `${text} as ${quoted(outputs[at]!.name)}`);
     return [{ span: core.span, text: selectFrom(this.print(core.span, edits), list) }];
+  }
+
+  #checkedStars(core: SelectFrom): readonly SqlEdit[] {
+    if (!this.#checked.has(core)) return [];
+    const names = this.#names.results
+      .get(core)!
+      .flatMap((one) => (one.expr ? [] : quoted(one.name)));
+    return core.columns.flatMap(({ type, span }) => {
+      if (type === 'ExprResultColumn') return [];
+      const table = textOf(this.#text, span).slice(0, -1);
+      return { span, text: names.map((name) => `${agreedValue(table + name)} as ${name}`).join() };
+    });
   }
 
   #valueEdits(core: SelectValues, types: readonly TypedExpr[]): readonly SqlEdit[] {
@@ -575,17 +601,20 @@ class TypeRewriter implements QueryTyper {
 
   #checkGrouped(select: Select): void {
     const { strict } = this;
-    const loose = looseColumn(select, this.#names, this.#shadowed, !strict);
+    const [loose] = looseColumns(select, this.#names, this.#shadowed, !strict);
     if (loose && strict)
       refuseAt(
         this.#site(loose),
         'a column is neither in GROUP BY nor in an aggregate; group by it too, or write any_value()',
       );
-    if (loose)
-      this.warn(
-        loose.span,
-        'a column is not in GROUP BY, so its value comes from an arbitrary row of each group; group by it too, or aggregate it',
-      );
+    if (loose === undefined) return;
+    const advice =
+      'a column is not in GROUP BY, so its value comes from an arbitrary row of each group; group by it too, or aggregate it';
+    if (this.rules.isDialectNamed) this.warn(loose.span, advice);
+    else {
+      this.arbitrary ??= withPosition(loose.span, advice);
+      this.differs(loose.span, advice);
+    }
   }
 
   #sourceEdits({ from, whereClause, groupBy, having, windowClause = [] }: SelectFrom): SqlEdit[] {

@@ -97,6 +97,7 @@ export type TypeRules = {
   /** Whether an option gives the column's type. */
   readonly isDeclared: (column: SqlOrigin) => boolean;
   readonly isStrict: boolean;
+  readonly checksRows: boolean;
 };
 
 /** Collects what the query asks of the columns of its files. */

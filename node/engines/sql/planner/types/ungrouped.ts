@@ -114,15 +114,17 @@ function ownFields({ from }: SelectFrom, names: SqlNames): ReadonlySet<SqlField 
 
 /**
  * Like `ungroupedColumn`, but in all clauses after grouping, and a key covers only its whole expression.
+ * The columns of a `*` are represented by their SELECT.
  * @param followsExtreme - Whether a single min or max defines the row, as it does in SQLite.
  */
-export function looseColumn(
+export function looseColumns(
   select: Select,
   names: SqlNames,
   shadowed: ReadonlyMap<AstNode, Expr>,
   followsExtreme: boolean,
-): AstNode | undefined {
+): readonly AstNode[] {
   const { identity, meaning } = identitiesOf(names);
+  const found: AstNode[] = [];
   for (const core of coresOf(select)) {
     if (core.type !== 'SelectFrom') continue;
     const outputs = names.results.get(core)!;
@@ -143,7 +145,7 @@ export function looseColumn(
         .add(identity(key))
         .add(names.fields.get(key.type === 'CollateExpr' ? key.expr : key));
     }
-    if (outputs.some((one) => !one.expr && !keys.has(one))) return core;
+    if (outputs.some((one) => !one.expr && !keys.has(one))) found.push(core);
     const own = ownFields(core, names);
     const isOwn = (field: SqlField | undefined): boolean =>
       own.has(field) || field?.sides?.some(isOwn) === true;
@@ -157,10 +159,9 @@ export function looseColumn(
       const field = names.fields.get(node);
       return isOwn(field) && !keys.has(field) ? [node] : childrenOf(node).flatMap(loose);
     };
-    const [first] = clauses.flatMap(loose);
-    if (first !== undefined) return first;
+    found.push(...clauses.flatMap(loose));
   }
-  return undefined;
+  return found;
 }
 
 /** Whether a query has at most one row, whatever its tables hold. */

@@ -8,11 +8,12 @@ import { readSqlResult } from '../../../../../node/engines/sql/result.ts';
 import { memoryFile } from '../../../../../node/program/input.ts';
 import { utf8 } from '../../../../../protocol/bytes.ts';
 import { queryFiles } from '../query-files.ts';
-import { asRefusal, loadQuery, warningsOf } from './run.ts';
+import { asRefusal, checkRows, loadQuery, resultOf, warningsOf } from './run.ts';
 
 const tables: Record<string, string> = {
   t: 'id,city,zip,x,day\n1,Évry,04109,1.1,25.01.2024\n2,Pro,10001,1.2,\n3,pro,10001,,\n',
   j: '{"p":{"paid":true,"n":5},"tags":["data","web"]}\n{"p":{"paid":false,"n":6},"tags":["a"]}\n',
+  k: '{"s":"5","tags":[5]}\n',
 };
 const textOf = (query: string, options = {}, version: 2 | 3 = 3) =>
   queryFiles(query, tables, options, numberedVersions(version)).then(({ text }) => text, String);
@@ -95,6 +96,39 @@ test.each([
 ])('%s takes an arbitrary row: %s', async (query, isArbitrary) => {
   const { notes } = await queryFiles(query, tables, { dialect: 'sqlite' });
   expect(notes.join().includes('arbitrary row')).toBe(isArbitrary);
+});
+
+test.each([
+  ['select zip, city from t group by zip', true],
+  ['select zip, x from t where id > 1 group by zip', true],
+  ['select * from t group by zip', true],
+  ['select zip from t group by zip having id > 1', true],
+  ['select zip from t group by zip order by id', true],
+  ['select city, count(*) from t', true],
+  ['select (select id from t)', true],
+  ['select id, (select b.city from t b where b.zip = a.zip) from t a', true],
+  ['select group_concat(id) from t where id = 3 or id = 1', true],
+  ['select group_concat(id order by id) from t where id = 3 or id = 1', false],
+  ['select group_concat(id) from t where id > 2 or id = 1', false],
+  ['select id, city, day, count(*) from t group by id', false],
+  ['select a.*, count(*) from t a join t b on a.zip = b.zip group by a.id', false],
+  ['select zip, lower(city) from t group by 1, 2', false],
+  ['select city, max(id) from t group by zip', false],
+  ['select (select zip from t where id > 1), (select id from t where id > 9)', false],
+  ['select (select id from t order by id)', false],
+  ['select id, (select b.city from t b where b.id = a.id) from t a', false],
+])('%s is refused for its arbitrary row: %s', async (query, isRefused) => {
+  const code = await checkRows(await load(query)).catch((error) => error.code);
+  expect(code).toBe(isRefused ? 'SQL_ARBITRARY_ROW' : undefined);
+  await checkRows(await load(query, { dialect: 'sqlite' }));
+});
+
+test.each([
+  ['select value, s from k, json_each(k.tags) group by value, s having value = s', []],
+  ["select group_concat(id) from t where city in ('Évry', 'Pro')", [['1,2']]],
+])('%s avoids the wrong result of a single job', async (query, rows) => {
+  expect((await resultOf(await load(query))).rows).toEqual(rows);
+  expect((await queryFiles(query, tables)).rows).not.toEqual(rows);
 });
 
 test('codes with letters cause no warning, but a word among amounts does', async () => {

@@ -2,6 +2,7 @@
 import { DuckDBDecimalValue, DuckDBListValue } from '@duckdb/node-api';
 import { SqlError } from '../../../../../node/base/sql-error.ts';
 import { dialectWarning } from '../../../../../node/engines/sql/agreement.ts';
+import { checkArbitraryRows } from '../../../../../node/engines/sql/arbitrary-rows.ts';
 import {
   privateJob,
   type QueryTables,
@@ -84,6 +85,7 @@ async function rendered(loaded: Loaded, draw?: (count: number) => number): Promi
 export const resultOf = async (...given: Parameters<typeof rendered>) =>
   readSqlResult(await rendered(...given));
 export const warningsOf = (loaded: Loaded) => dialectWarning(loaded, rendered);
+export const checkRows = (loaded: Loaded) => checkArbitraryRows(loaded, rendered);
 
 /** Returns the message of a refusal, and lets any other error through. */
 export function asRefusal(error: unknown): string {
