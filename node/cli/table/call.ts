@@ -1,7 +1,9 @@
 /** The command `table call`: its options, and which kind of operation takes each of them. */
+
 import { nearestWord, plainText } from '../../base/text.ts';
 import { DefinitionMistake } from '../../definition/checks.ts';
 import { priceLimit } from '../account/keys.ts';
+import { maxAge } from '../connection/connect.ts';
 import { defineCommand, flagOf, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { fuelOption, parseJsonArgument, ticketsOf } from './apply.ts';
@@ -17,7 +19,7 @@ import {
 } from './open.ts';
 
 const options = {
-  maxAge: textOption('DURATION', 'Maximum age of the block that a query reads, such as 30s.'),
+  maxAge,
   id: textOption('ID', 'Idempotency key of a transaction. It needs --created-ms.'),
   createdMs: countOption(
     'MS',

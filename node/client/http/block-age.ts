@@ -35,10 +35,9 @@ export type BlockAge = {
 
 function elapsedAgeMs(last: BlockSighting | null, timeMs: number): number {
   if (last === null) return 0;
-  const awakeMs = performance.now() - last.monotonicMs;
-  // A jump of the wall clock is either sleep or a correction. It ages the known blocks, but not a new one.
-  const passedMs =
-    timeMs > last.timeMs ? awakeMs * leastPace : Math.max(awakeMs, Date.now() - last.wallMs);
+  const spans = [performance.now() - last.monotonicMs, Date.now() - last.wallMs];
+  // The clocks disagree after sleep or a correction. That ages the known blocks, but not a new one.
+  const passedMs = timeMs > last.timeMs ? Math.min(...spans) * leastPace : Math.max(...spans);
   return Math.max(0, last.ageMs + passedMs - (timeMs - last.timeMs));
 }
 

@@ -9,6 +9,7 @@
  *
  * Deadlines are in chain time, so they come from verified blocks, and never from the device's clock.
  */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
@@ -17,6 +18,7 @@ import type { Freshness } from '../../api-schema/freshness.ts';
 import { sharedSignal } from '../../base/async.ts';
 import { quoted, TableError } from '../../verifier/tables/error.ts';
 import type { Client } from '../http/http.ts';
+import { anyAge } from '../http/proved.ts';
 import { checkOptions, networkFields } from '../options.ts';
 import { tableEndpoints } from '../tables/endpoints.ts';
 import { provedRange, type RangeOptions, type RowRange } from '../tables/read/range.ts';
@@ -119,7 +121,7 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
   const session: ReadSession = { node, ask, trust, network, signal, suite: portableSuite };
   const table = namedTable({ network }, options.table);
   const current = async (): Promise<SigningBasis> => {
-    const { head, blockTimeMs } = await provedRow(session, table, '-');
+    const { head, blockTimeMs } = await provedRow(session, table, '-', anyAge);
     return { scope: { table: hex(table), createdMs: creationOf(head) }, timeMs: blockTimeMs };
   };
   await current();

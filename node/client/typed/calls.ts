@@ -1,9 +1,11 @@
 /** Sends transactions and signed calls, and gives both the same kind of outcome. */
+
 import { checkFields, checkSurplus, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
 import { readRefusal, refusalText } from '../../definition/refusals.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { anyAge } from '../http/proved.ts';
 import { parseRequest } from '../requests/parse.ts';
 import type { RequestSigner, SignedRequest } from '../requests/request.ts';
 import { signWithLifetime } from '../requests/requests.ts';
@@ -119,7 +121,9 @@ export async function signCall(
   checkFields(name, options, ['signer', 'lifetimeMs']);
   const { signer, lifetimeMs } = options;
   demand(signer !== undefined, `${name} needs { signer } as its second argument`);
-  return signWithLifetime(signer, { key: name, body: input, lifetimeMs }, () => access.latest({}));
+  return signWithLifetime(signer, { key: name, body: input, lifetimeMs }, () =>
+    access.latest(anyAge),
+  );
 }
 
 export async function submitRequest(

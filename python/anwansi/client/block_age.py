@@ -66,9 +66,7 @@ class BlockAges:
     def _elapsed_ms(self, time_ms: int) -> float:
         if (last := self._last) is None:
             return 0
-        awake_ms = 1_000 * time.monotonic() - last.monotonic_ms
-        # A jump of the wall clock is sleep or a correction. It ages only the known blocks.
-        passed_ms = max(awake_ms, 1_000 * time.time() - last.wall_ms)
-        if time_ms > last.time_ms:
-            passed_ms = awake_ms * LEAST_PACE
+        spans = 1_000 * time.monotonic() - last.monotonic_ms, 1_000 * time.time() - last.wall_ms
+        # The clocks disagree after sleep or a correction. That ages only the known blocks.
+        passed_ms = min(spans) * LEAST_PACE if time_ms > last.time_ms else max(spans)
         return max(0, last.age_ms + passed_ms - (time_ms - last.time_ms))

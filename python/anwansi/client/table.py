@@ -4,6 +4,7 @@ import re
 import secrets
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
@@ -12,6 +13,7 @@ from typing import Any, Literal
 
 from ..checker.proofs import are_dev_seats, tagged
 from ..checker.values import Refused, types
+from ..errors import AnwansiError
 from ..trust import Trust
 from .batch import Message, checked_key, encode_batch, is_text
 from .block_age import BlockAges
