@@ -44,10 +44,14 @@ export function isDefinitionTemplate(template: string): template is keyof typeof
   return Object.hasOwn(packages, template);
 }
 
+/** Lines of `.gitignore` for the secret files that the commands and the manual create. */
+export const ignoredSecrets =
+  '# Secrets\n*.key\n*.token\n*.opening\napi-token\n/token\n/fleet/\nbackup.tar\n.env\n';
+
 /** The files that a template's folder cannot have, because npm would leave them out or misread them. */
 export function packageFiles(template: keyof typeof packages): Readonly<Record<string, string>> {
   return {
     'package.json': `${JSON.stringify(packages[template], null, 2)}\n`,
-    '.gitignore': 'node_modules/\ndist/\n.anwansi/\n*.key\n*.wasm\n*.wasm.*\n',
+    '.gitignore': `node_modules/\ndist/\n.anwansi/\n*.wasm\n*.wasm.*\n${ignoredSecrets}`,
   };
 }

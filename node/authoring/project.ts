@@ -31,7 +31,7 @@ import { nameKey } from '../engines/reader/column-names.ts';
 import { AuthoringError } from '../program/error.ts';
 import { pythonUnsupported } from '../program/kind.ts';
 import type { BuildSettings } from './build.ts';
-import { isDefinitionTemplate, packageFiles } from './definition-project.ts';
+import { ignoredSecrets, isDefinitionTemplate, packageFiles } from './definition-project.ts';
 import { type Language, languageNames, languages } from './languages/languages.ts';
 import { isFile, projectAbove, projectFile } from './project-folder.ts';
 
@@ -227,8 +227,8 @@ export async function beginProject(
     };
     await writeFile(join(draft, projectFile), `${JSON.stringify(manifest, null, 2)}\n`);
     await writeFile(join(draft, '.gitattributes'), gitAttributes);
-    for (const [file, text] of Object.entries(isDefinitionTemplate(kind) ? packageFiles(kind) : {}))
-      await writeFile(join(draft, file), text);
+    const own = isDefinitionTemplate(kind) ? packageFiles(kind) : { '.gitignore': ignoredSecrets };
+    for (const [file, text] of Object.entries(own)) await writeFile(join(draft, file), text);
     await rename(draft, folder);
   } finally {
     await rm(draft, { recursive: true, force: true });

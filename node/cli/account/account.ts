@@ -10,7 +10,7 @@ import { catalogued, costText, orderActions } from '../connection/transaction.ts
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { agentPrefix } from '../frame/saved-options.ts';
-import { checkTarget } from '../frame/write-files.ts';
+import { checkWritable } from '../frame/write-files.ts';
 import {
   accountKey,
   keyForms,
@@ -35,7 +35,7 @@ export const accountNew = defineCommand({
         'ssh-agent cannot create a key',
         'Create one with `ssh-keygen -t ed25519`, and add it with `ssh-add`.',
       );
-    await checkTarget(file);
+    await checkWritable(file);
     if (!(await makeKey(file)))
       throw catalogued(
         'OUTPUT_EXISTS',

@@ -1,13 +1,39 @@
 /** Writes output files, and detects problems before the work starts. */
 
 import { constants } from 'node:fs';
-import { access, lstat, rm, stat, writeFile } from 'node:fs/promises';
+import { access, lstat, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { CliError, exitCodes } from './error.ts';
 
-/** Checks that an output file is writable, before the work starts. @throws CliError */
+/** Checks that an output file is writable and replaces no secret, before the work starts. @throws CliError */
 export async function checkTarget(file: string): Promise<void> {
+  await checkWritable(file);
+  await checkNotSecret(file);
+}
+
+const secretName = /\.(key|token|opening)$/;
+/** A seed, a group key, an API token, or a key of SSH or TLS. */
+const secretText =
+  /^(anwansi-group-\d+:|[\w-]+\.)?[0-9a-f]{64}\s*$|^-----BEGIN [A-Z ]*PRIVATE KEY/i;
+/** An RSA key of 16,384 bits has about 13 kB. */
+const secretBytesMax = 16 * 1024;
+
+/** A secret cannot be computed again, so no option replaces one. @throws CliError OUTPUT_EXISTS */
+async function checkNotSecret(file: string): Promise<void> {
+  const found = await stat(file).catch(() => null);
+  if (!found?.isFile() || found.size === 0 || found.size > secretBytesMax) return;
+  if (secretName.test(file) || secretText.test(await readFile(file, 'utf8').catch(() => '')))
+    throw new CliError({
+      code: 'OUTPUT_EXISTS',
+      message: `${file} looks like a key or another secret, and was not changed`,
+      hint: 'Choose another name, or remove the file if you no longer need it.',
+      exitCode: exitCodes.usage,
+    });
+}
+
+/** @throws CliError OUTPUT_UNWRITABLE */
+export async function checkWritable(file: string): Promise<void> {
   const found = await stat(file).catch((cause: Error) => {
     if (systemCode(cause) === 'ENOENT') return null;
     throw unwritable(file, systemReason(cause), cause);
@@ -32,12 +58,13 @@ export async function checkReceiptFolder(folder: string): Promise<void> {
   });
 }
 
-/** Writes a complete file, replacing an existing one. @throws CliError */
+/** Writes a complete file, replacing an existing one unless it is a secret. @throws CliError */
 export async function writeTarget(file: string, bytes: Uint8Array): Promise<void> {
   try {
     await writeNew(file, bytes);
   } catch (error) {
     if (!(error instanceof CliError) || error.code !== 'OUTPUT_EXISTS') throw error;
+    await checkNotSecret(file);
     await writeFile(file, bytes).catch((cause: Error) => {
       throw unwritable(file, systemReason(cause), cause);
     });

@@ -3,6 +3,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import ignore from 'ignore';
 import { afterAll, expect, test } from 'vitest';
 import { definitionPackage, webPackage } from '../../../../node/authoring/definition-project.ts';
 import { templateNames } from '../../../../node/authoring/project.ts';
@@ -34,6 +35,18 @@ test('a new project keeps Git from converting its line endings', async () => {
   const { files } = await created('--lang python');
   expect(files).toContainEqual(expect.stringMatching(/^\.gitattributes\n#.*\n\* -text\n$/));
 });
+
+test.each(['--lang python', '--template table'])(
+  'a new project with %s keeps secrets out of Git, but not its source',
+  async (options) => {
+    const { files } = await created(options);
+    const rules = ignore().add(files.find((file) => file.startsWith('.gitignore\n'))!);
+    const secrets = ['backend.key', 'backend.token', 'jonas.opening', 'backup.tar', 'token'];
+    const ofNodes = ['data/api-token', 'data/keys/seat.key', 'fleet/rack1.toml'];
+    const sources = ['program.json', 'source/token/key.ts', 'source/fleet/opening.ts'];
+    expect(rules.filter([...secrets, ...ofNodes, ...sources])).toEqual(sources);
+  },
+);
 
 test('the template table has the excerpts of the manual, and the dependencies that are tested here', () => {
   const pages = ['start/first-transaction', 'start/split-a-transition', 'guides/applications'];

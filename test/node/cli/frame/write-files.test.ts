@@ -1,0 +1,50 @@
+// Goal: an output file never replaces a key or another secret, but does replace an earlier result.
+// Method: the secrets that the commands create, under names that say nothing, and results that resemble them.
+import { generateKeyPairSync } from 'node:crypto';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, test } from 'vitest';
+import { checkTarget, writeTarget } from '../../../../node/cli/frame/write-files.ts';
+import { createGroupKey } from '../../../../node/client/tables/private-fields.ts';
+import { createToken } from '../../../../node/validator/api/named-tokens.ts';
+import { makeKey } from '../../../../node/validator/operator/keys.ts';
+import { newPlace } from '../../../support/cli/anwansi-process.ts';
+
+const { directory, remove } = newPlace();
+afterAll(remove);
+const result = new TextEncoder().encode('total\n7\n');
+
+function saved(name: string, text: string): string {
+  writeFileSync(join(directory, name), text);
+  return join(directory, name);
+}
+
+test('a secret is refused before the work and at the write, and stays as it was', async () => {
+  const seed = join(directory, 'seed');
+  await makeKey(seed);
+  const { privateKey } = generateKeyPairSync('ed25519');
+  const token = await createToken(join(directory, 'tokens'), { name: 'back-end', scope: 'read' });
+  for (const file of [
+    seed,
+    saved('group', `${createGroupKey()}\n`),
+    saved('named', `${token}\n`),
+    saved('pem', `${privateKey.export({ type: 'pkcs8', format: 'pem' })}`),
+    saved('jonas.opening', '{"value":1}'),
+  ]) {
+    const before = readFileSync(file);
+    await expect(checkTarget(file), file).rejects.toMatchObject({ code: 'OUTPUT_EXISTS' });
+    await expect(writeTarget(file, result), file).rejects.toThrow('looks like a key');
+    expect(readFileSync(file)).toEqual(before);
+  }
+});
+
+test.each([
+  ['hashes.csv', `hash\n${'a'.repeat(64)}\n`],
+  ['sum.txt', `${'a'.repeat(64)}  -\n`],
+  ['empty.key', ''],
+])('%s is replaced', async (name, text) => {
+  const file = saved(name, text);
+  await checkTarget(file);
+  await writeTarget(file, result);
+  expect(readFileSync(file, 'utf8')).toBe('total\n7\n');
+});
