@@ -20,7 +20,6 @@
 import { sameBytes } from '../../../protocol/bytes.ts';
 import { wait } from '../../base/async.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import { currentRead } from '../http/latest.ts';
 import { wrongAnswer } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 import { emptyVersion } from './format-replica.ts';
@@ -84,9 +83,7 @@ export async function* followFeed(
   let gapTimeMs: number | undefined;
   try {
     for (let gapCount = 0; ; ) {
-      const latest = await source.head();
-      if (options.once)
-        await currentRead(session.node, Promise.resolve({ blockTimeMs: latest.timeMs }), session);
+      const latest = await source.head({ mustBeCurrent: options.once });
       await options.onHead?.(latest);
       const before = position;
       try {

@@ -11,6 +11,7 @@ import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { provedBy } from '../http/any-node.ts';
+import { currentRead } from '../http/latest.ts';
 import { lagCheck } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
@@ -28,7 +29,8 @@ export type FeedHead = {
 export type FeedRecord = { readonly record: TransitionRecord; readonly proof: Uint8Array };
 
 export type FeedSource = {
-  readonly head: () => Promise<FeedHead>;
+  /** An old head only delays a feed that goes on, but must not be the end of one. */
+  readonly head: (how?: { readonly mustBeCurrent?: boolean | undefined }) => Promise<FeedHead>;
   readonly record: (number: number) => Promise<FeedRecord | null>;
   /** The log or the batch that a record names. */
   readonly input: (record: TransitionRecord) => Promise<Uint8Array | null>;
@@ -93,7 +95,7 @@ export function nodeSource(
       throw wrongAnswer(`${what} that does not match its id`);
     });
   return {
-    head: async () => {
+    head: async ({ mustBeCurrent = false } = {}) => {
       const read = () =>
         readLatest(
           session,
@@ -103,6 +105,8 @@ export function nodeSource(
           lagOf,
         );
       const { head, timeMs, proof, rules } = await retryWhileDown(read, retrier);
+      if (mustBeCurrent)
+        await currentRead(session.node, Promise.resolve({ blockTimeMs: timeMs }), session);
       if (head === undefined) throw new TableError('TABLE_UNKNOWN', 'there is no such table');
       const { code, because } = checkTerms(headTerms(head, rules), session.trust.policy);
       if (code !== null) throw new TableError(code, because);
