@@ -174,8 +174,8 @@ test('an import names its refused lines, without control characters', async () =
 });
 
 test.each(['apply shop more.csv --edit', 'create copy --program . --from more.csv'])(
-  'table %s warns that it bypasses the definition',
-  async (words) => expect((await table(`${words} --key name`)).err).toContain('an edit bypasses'),
+  'table %s refuses rows that no operation could reach',
+  async (words) => expect((await table(`${words} --key name`)).err).toContain('TABLE_EDIT_REFUSED'),
 );
 
 test('a signed operation cannot be called', async () => {

@@ -33,6 +33,8 @@ export type DeploymentTarget = {
   readonly install: (checked: OpenedVersion) => Promise<OpenedVersion>;
   /** Rejects if the table has another program by now. */
   readonly send: SendRepair;
+  /** Lets the validators check every row at the end, even for a table's only owner. */
+  readonly finishesInBulk?: boolean;
 };
 
 export type DeploymentOptions = Pick<SurveyOptions, 'rowsPerShare'> & {
@@ -66,7 +68,7 @@ function throwIfLate([danger]: readonly string[]): void {
 }
 
 export async function migrate(
-  { access, send }: Omit<DeploymentTarget, 'install'>,
+  { access, send, finishesInBulk }: Omit<DeploymentTarget, 'install'>,
   version: OpenedVersion,
   program: SurveyedProgram,
   before: DefinitionOutline,
@@ -82,9 +84,13 @@ export async function migrate(
   });
   const { dangers, needsRepairs } = planOf(before, program.outline, survey, true);
   throwIfLate(dangers);
-  const reason = needsRepairs
-    ? await finishDeployment(access, send, program.outline, survey)
-    : null;
+  if (!needsRepairs) return survey;
+  const reason = await finishDeployment(
+    access,
+    finishesInBulk ? null : send,
+    program.outline,
+    survey,
+  );
   if (reason !== null) throw unfinished(reason);
   return survey;
 }

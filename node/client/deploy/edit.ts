@@ -9,7 +9,7 @@ import { joinBytes } from '../../../protocol/bytes.ts';
 import { linesOfBytes, quoted, textAt } from '../../../protocol/table/row.ts';
 import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { counted, plainText } from '../../base/text.ts';
-import { indexStatePrefix } from '../../definition/keys.ts';
+import { indexStatePrefix, streamKey } from '../../definition/keys.ts';
 import { collectionOfKey } from '../../definition/moves.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -18,6 +18,7 @@ import type { TableEdit } from '../tables/write/request.ts';
 import type { OpenedVersion } from '../typed/access.ts';
 import { outlineIn } from '../typed/outline.ts';
 import { scanPages } from '../typed/scan.ts';
+import { emptyCensus, noteRow } from './census.ts';
 import { type DeploymentTarget, migrate } from './deploy.ts';
 import { marksOf } from './marks.ts';
 import { planOf } from './plan.ts';
@@ -54,9 +55,12 @@ export async function checkWritten(
   const sources = outline.migrations?.flatMap(({ from }) => from ?? []) ?? [];
   const indexed = new Set([...Object.keys(outline.indexes), ...sources]);
   const collections = new Set<string>();
+  const events = emptyCensus();
   const isRow = (line: string): boolean => {
     const key = textAt(line);
-    const isStored = valueOfLine(line, quoted(key)) !== 'null';
+    const text = valueOfLine(line, quoted(key));
+    const isStored = text !== 'null';
+    if (isStored && key.startsWith(streamKey(''))) noteRow(events, outline, key, text);
     const isState = key.startsWith(indexStatePrefix);
     const name = isState ? key.slice(indexStatePrefix.length) : collectionOfKey(key).split('.')[0]!;
     const isBuiltIn = key.startsWith('_') || key.startsWith(markerPrefix);
@@ -75,6 +79,8 @@ export async function checkWritten(
   for (const danger of survey.dangers.values())
     if (danger.kind !== 'stranded' || collections.has(danger.subject))
       throw editRefused(dangerText(danger));
+  for (const [stream, key] of events.misshapen)
+    throw editRefused(`the event ${key} does not have the shape of the stream ${stream}`);
   const { needsRepairs } = planOf(outline, outline, survey, true);
   return { collections: [...collections], needsRepairs };
 }
@@ -84,7 +90,7 @@ function withInstalled<T>(
   use: (program: SurveyedProgram) => Promise<T>,
 ): Promise<T> {
   return version.withProgram(async (sandbox) =>
-    use({ sandbox, outline: await outlineIn(version, sandbox) }),
+    use({ sandbox, outline: await outlineIn(version) }),
   );
 }
 
@@ -124,8 +130,10 @@ export async function checkEdit(
 
 /** @param version - The version of the edit, or a later one. */
 export async function repairEdit(
-  target: Omit<DeploymentTarget, 'install'>,
+  { access, send }: Omit<DeploymentTarget, 'install'>,
   version: OpenedVersion,
 ): Promise<void> {
+  // The owner's word would also lift the marks of another edit that is made during the survey.
+  const target = { access, send, finishesInBulk: true };
   await withInstalled(version, (program) => migrate(target, version, program, program.outline, {}));
 }

@@ -11,16 +11,19 @@ import type { RowSurvey } from './survey.ts';
 /**
  * The program takes the word of a table's only owner. For anyone else, it checks every row in bulk batches, for
  * which other writers wait. Returns the reason if the transaction has failed, and otherwise null.
+ * @param send - Null to use the bulk batches in any case.
  */
 export async function finishDeployment(
   access: TableAccess,
-  send: SendRepair,
+  send: SendRepair | null,
   { indexes, migrations = [] }: DefinitionOutline,
   survey: RowSurvey,
 ): Promise<string | null> {
-  const { cause, refusal } = await send({ key: '$migrate', message: 'finish' });
-  if (cause === null) return null;
-  if (readRefusal(refusal ?? '').refusal !== 'not-allowed') return refusal || cause;
+  if (send !== null) {
+    const { cause, refusal } = await send({ key: '$migrate', message: 'finish' });
+    if (cause === null) return null;
+    if (readRefusal(refusal ?? '').refusal !== 'not-allowed') return refusal || cause;
+  }
   const stateKeys = migrations.flatMap(({ from }) => (from ? indexStatePrefix + from : []));
   const states = await readRows(await access.latest({}), stateKeys);
   if (states.some((state) => state !== null)) await applyToEach(access, { endMoves: true }, {});

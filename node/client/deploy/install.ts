@@ -13,7 +13,6 @@ import {
   definitionRuntime,
   isDefinitionProgram,
 } from '../../program/kind.ts';
-import type { TableSandbox } from '../../program/local-table.ts';
 import { carriedOutline } from '../../program/outline-section.ts';
 import { batchesOf } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -30,7 +29,7 @@ import { writerDeps } from '../tables/writer/deps.ts';
 import { openWriter } from '../tables/writer/writer.ts';
 import type { OpenedVersion } from '../typed/access.ts';
 import { deploymentAccess } from '../typed/network.ts';
-import { outlineIn } from '../typed/outline.ts';
+import { type OutlinedSandbox, outlineIn } from '../typed/outline.ts';
 import {
   type DeploymentOptions,
   type DeploymentTarget,
@@ -83,13 +82,16 @@ async function installedDefinition(
 async function withSandbox<T>(
   session: TableSession,
   program: Uint8Array,
-  use: (sandbox: TableSandbox) => Promise<T>,
+  use: (sandbox: OutlinedSandbox) => Promise<T>,
 ): Promise<T> {
   const executor = await session.executor();
   const programPath = await executor.files.write(program);
-  return use({ executor, programPath, signal: session.signal }).finally(() =>
-    executor.files.remove(programPath),
-  );
+  return use({
+    executor,
+    programPath,
+    signal: session.signal,
+    outline: carriedOutline(program),
+  }).finally(() => executor.files.remove(programPath));
 }
 
 async function withTarget<T>(
@@ -138,11 +140,10 @@ export async function installProgram(
   if (isTooOld(program)) throw refused(tooOldText);
   const programId = hex(blobCid(program));
   const deploy = async (
-    sandbox: TableSandbox,
+    sandbox: OutlinedSandbox,
     { access, send }: Omit<DeploymentTarget, 'install'>,
   ): Promise<number> => {
-    const built = { sandbox: { ...sandbox, outline: carriedOutline(program) }, programId };
-    const plan = await prepareDeployment(access, built, options);
+    const plan = await prepareDeployment(access, { sandbox, programId }, options);
     for (const warning of plan.warnings) session.advise?.(withoutControls(warning));
     throwIfDangerous(plan.dangers);
     if (plan.needsRepairs && changesControl(settings))

@@ -170,7 +170,7 @@ describe.skipIf(chromiumPath === null)('in a browser', () => {
     const refused = [404, 403, 404, 403, 404, 403];
     expect(await statuses()).toEqual(refused.with(0, 200));
     for (const program of blobs.slice(1)) {
-      await tables.configure('changing', { program });
+      await tables.configure('changing', { program, unchecked: true });
       expect(await statuses()).toEqual(refused);
     }
     const code = await listed.evaluate((url) => {

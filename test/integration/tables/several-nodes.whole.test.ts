@@ -173,7 +173,7 @@ test('every read of one node sees every kind of write of the same client', async
   expect(await versionsAfterLag(1)).toEqual([2]);
 
   // A change of the settings makes no version.
-  await tables.configure('own', { program: null });
+  await tables.configure('own', { program: null, unchecked: true });
   lag(1);
   await expect(reads[0]!()).rejects.toMatchObject({ code: 'TABLE_NO_DEFINITION' });
   await tables.delete('own');

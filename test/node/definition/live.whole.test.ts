@@ -259,6 +259,7 @@ test('a new program runs a query again, although no row has changed', async () =
   expect(await value()).toBe(0);
   await tables.configure('shop', {
     program: await buildDefinition('items.ts', { build: withOldRuntime(2) }),
+    unchecked: true,
   });
   expect(await next()).toMatchObject({ error: { refusal: 'unknown-operation' }, isStale: false });
   await tables.configure('shop', { program });

@@ -1,11 +1,20 @@
-// Goal: the table in memory agrees with a network, and indexes can be built again after an owner's edit.
+// Goal: the table in memory agrees with a network, and the library checks edits and programs as the commands do.
 // Method: the same random operations on the source in memory, and on the built program with four validators.
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
+import { installProgram } from '../../../node/client/deploy/install.ts';
 import { openTable, openTables } from '../../../node/client/index.ts';
+import { openSession } from '../../../node/client/tables/tables.ts';
 import { startNetwork } from '../../../node/embedded/embedded.ts';
+import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
 import items from '../../support/definition/items.ts';
-import { act, buildItems, checkIndexes, itemAction } from '../../support/definition/model.ts';
+import {
+  act,
+  buildDefinition,
+  buildItems,
+  checkIndexes,
+  itemAction,
+} from '../../support/definition/model.ts';
 import { itemsScene } from '../../support/definition/scene.ts';
 
 const { node, executor, signal, stop } = await startNetwork({ seats: 4 });
@@ -46,16 +55,59 @@ test("a client can run transactions in an embedded network's sandbox, as a query
   expect(await executor.transact!(run, signal)).toMatchObject({ kind: 'transacted' });
 });
 
-test('an edit gets a warning, and its indexes can be built again', async () => {
-  const value = { tag: 'a', rank: 1 };
-  await tables.create('edited', {
-    program,
-    rows: ['items:x', 'items:y'].map((key) => ({ key, value })),
-  });
-  expect(advice).toEqual([expect.stringContaining('bypasses the schemas and indexes')]);
+const value = { tag: 'a', rank: 1 };
+
+test('the first rows and an edit are checked, and leave the indexes right', async () => {
+  const refused = { code: 'TABLE_EDIT_REFUSED' };
+  const rows = ['items:x', 'items:y'].map((key) => ({ key, value }));
+  for (const wrong of [
+    { key: 'z', value },
+    { key: 'items:z', value: { tag: 'a', rank: 'high' } },
+  ]) {
+    await expect(
+      tables.create('edited', { program, rows: [...rows, wrong] }),
+    ).rejects.toMatchObject(refused);
+    await expect(tables.status('edited')).rejects.toMatchObject({ code: 'TABLE_UNKNOWN' });
+  }
+  await tables.create('edited', { program, rows });
   const table = await open('edited');
-  await table.$reindex({ collection: 'items' });
-  await tables.apply('edited', { isEdit: true, messages: [{ key: 'items:y', message: null }] });
+  await checkIndexes(
+    table,
+    new Map([
+      ['x', value],
+      ['y', value],
+    ]),
+    5,
+  );
+  const edit = (message: unknown) => ({ isEdit: true, messages: [{ key: 'items:y', message }] });
+  for (const run of [tables.dryRun, tables.apply])
+    await expect(run('edited', edit({ ...value, extra: 1 }))).rejects.toMatchObject(refused);
+  const moved = { tag: 'b', rank: 2 };
+  await tables.apply('edited', edit(moved));
+  await checkIndexes(
+    table,
+    new Map([
+      ['x', value],
+      ['y', moved],
+    ]),
+    5,
+  );
+
+  const exported = await tables.rows('edited');
+  const messages = [];
+  for await (const { key, value: message } of exported) messages.push({ key, message });
+  await tables.apply('edited', { isEdit: true, each: null, messages });
+  expect(await tables.status('edited')).toMatchObject({
+    version: exported.version + 1,
+    root: exported.root,
+  });
+  expect(advice).toEqual([]);
+});
+
+test('after an unchecked edit, the indexes can be built again', async () => {
+  const table = await open('edited');
+  const messages = [{ key: 'items:y', message: null }];
+  await tables.apply('edited', { isEdit: true, unchecked: true, messages });
   await expect(table.$rows.items.list('all')).rejects.toMatchObject({
     refusal: 'index-incomplete',
   });
@@ -71,6 +123,20 @@ test('an edit gets a warning, and its indexes can be built again', async () => {
   await expect(tables.apply('edited', { each })).rejects.toMatchObject({
     code: 'TABLE_SENT_REFUSED',
   });
+});
+
+test('a program is installed only if it suits the rows, and only over the program that was checked', async () => {
+  const other = await buildDefinition('lines.ts');
+  for (const next of [other, null])
+    await expect(tables.configure('edited', { program: next })).rejects.toMatchObject({
+      code: 'TABLE_DEPLOY_REFUSED',
+    });
+  const session = await openSession({ node });
+  const onPlan = () => tables.configure('edited', { program: other, unchecked: true });
+  await expect(
+    installProgram(session, tables.address('edited'), { program }, { onPlan }),
+  ).rejects.toMatchObject({ code: 'TABLE_SETTINGS_CHANGED' });
+  expect((await tables.status('edited')).program).toBe(formatCid(blobCid(other)));
 });
 
 test('a definition and a table without its separator do not go together', async () => {

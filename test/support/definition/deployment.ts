@@ -5,9 +5,11 @@ import {
   memoryAccess,
 } from '../../../node/authoring/memory-table/memory-access.ts';
 import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
-import { prepareDeployment } from '../../../node/client/deploy/deploy.ts';
+import { type DeploymentTarget, prepareDeployment } from '../../../node/client/deploy/deploy.ts';
+import { checkEdit, repairEdit } from '../../../node/client/deploy/edit.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import type { TableDefinition } from '../../../node/definition/types.ts';
+import { oneBatch } from '../../../node/verifier/tables/batch.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
@@ -15,6 +17,7 @@ import type { Untyped } from './untyped.ts';
 
 type Interference = {
   readonly beforeInstall?: () => Promise<unknown>;
+  readonly afterInstall?: () => void;
   /** Runs before each transaction of the deployment. It interrupts the deployment if it throws. */
   readonly beforeSend?: (message: unknown) => Promise<unknown>;
   readonly rowsPerShare?: number;
@@ -38,30 +41,45 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
   const state = { ...empty, owners: [owner, ...otherOwners] };
   const access = memoryAccess(state, owner);
   const clientOf = (own: TableDefinition): Untyped => typedClient(own, access);
+  const targetOf = ({ writer = owner, beforeSend }: Interference, definition: TableDefinition) => {
+    const sender = memoryAccess(state, writer);
+    let queue: Promise<unknown> = Promise.resolve();
+    const send: DeploymentTarget['send'] = (line) => {
+      const sent = queue.then(async () => {
+        await beforeSend?.(line.message);
+        if (state.program !== programs.get(definition))
+          throw new TableError('TABLE_OTHER_PROGRAM', 'the table has another program');
+        return sender.send(line, {});
+      });
+      queue = sent;
+      return sent;
+    };
+    return { access: sender, send };
+  };
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
     const { rowsPerShare = 1_000_000 } = own;
     const { run, ...plan } = await prepare(definition, { rowsPerShare });
-    const sender = memoryAccess(state, own.writer ?? owner);
-    let queue: Promise<unknown> = Promise.resolve();
     await run({
-      access: sender,
+      ...targetOf(own, definition),
       install: async (checked) => {
         await own.beforeInstall?.();
         if (state.program !== checked.programId)
           throw new TableError('TABLE_SETTINGS_CHANGED', 'another program was installed');
         state.program = await programOf(definition);
+        own.afterInstall?.();
         return access.latest({});
-      },
-      send: (line) => {
-        const sent = queue.then(async () => {
-          await own.beforeSend?.(line.message);
-          return sender.send(line, {});
-        });
-        queue = sent;
-        return sent;
       },
     });
     return plan;
+  };
+  /** Checks and makes an edit. Returns the function that repairs the indexes. */
+  const edit = async (rows: Record<string, unknown>, each: 'null' | null = null) => {
+    const given = await oneBatch(Object.entries(rows).map(([key, value]) => ({ key, value })));
+    const batch = await checkEdit(await access.latest({}), { batch: given, each });
+    await access.apply(batch, { isEdit: true, ...(each && { each: null }) });
+    const [definition] = [...programs].find(([, program]) => program === state.program)!;
+    return async (own: Interference = {}) =>
+      repairEdit(targetOf(own, definition), await access.latest({}));
   };
   return {
     access,
@@ -69,8 +87,9 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
     table: clientOf(first),
     clientOf,
     deploy,
+    edit,
     plan: prepare,
-    /** As `table configure` does, without any check. */
+    /** As `table configure --unchecked` does, without any check. */
     install: async (definition: TableDefinition) => {
       state.program = await programOf(definition);
       return clientOf(definition);
