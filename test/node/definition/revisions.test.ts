@@ -6,12 +6,26 @@ import { typedClient } from '../../../node/client/typed/client.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { type Chance, chance } from '../../simulation/random.ts';
 import { deploymentScene } from '../../support/definition/deployment.ts';
-import { type Account, accountOf, changeKinds, definitionOf, firstRevision, groupIn, nextRevision, type Revision, storedForm } from '../../support/definition/revisions.ts';
+import {
+  type Account,
+  accountOf,
+  changeKinds,
+  definitionOf,
+  firstRevision,
+  groupIn,
+  nextRevision,
+  type Revision,
+  storedForm,
+} from '../../support/definition/revisions.ts';
 import type { Untyped } from '../../support/definition/untyped.ts';
 import { rounds, seedsUpTo } from '../../support/effort.ts';
 
 type Scene = Awaited<ReturnType<typeof deploymentScene>>;
-type Payment = { readonly id: string; readonly input: [string, number]; readonly isStranger: boolean };
+type Payment = {
+  readonly id: string;
+  readonly input: [string, number];
+  readonly isStranger: boolean;
+};
 
 const ids = ['anchor', 'a', 'b/1', 'c%', 'd', 'e'];
 const towns = ['Accra', 'accra', 'Reno'];
@@ -87,12 +101,18 @@ class History {
     this.accounts.set(id, account);
     if (byMail === null || isKept) return;
     const group = groupIn(byMail, account.mail);
-    const holders = [...this.accounts.values()].filter(({ mail }) => groupIn(byMail, mail) === group);
+    const holders = [...this.accounts.values()].filter(
+      ({ mail }) => groupIn(byMail, mail) === group,
+    );
     expect(holders, 'a unique value').toHaveLength(1);
   }
 
   async pay(id: string, isStranger: boolean): Promise<void> {
-    const payment: Payment = { id: `p${this.log.length}`, input: [id, 1 + this.random.below(9)], isStranger };
+    const payment: Payment = {
+      id: `p${this.log.length}`,
+      input: [id, 1 + this.random.below(9)],
+      isStranger,
+    };
     if (!(await this.call('pay', payment.input, payment)).ok) return;
     this.payments.push(payment);
     this.accounts.get(id)!.amount += payment.input[1];
@@ -101,7 +121,9 @@ class History {
   async retry(): Promise<void> {
     if (this.payments.length === 0) return;
     const payment = this.pick(this.payments);
-    expect(await this.call('pay', payment.input, payment), 'a retry').toMatchObject({ repeated: true });
+    expect(await this.call('pay', payment.input, payment), 'a retry').toMatchObject({
+      repeated: true,
+    });
     this.note('retried');
   }
 
@@ -121,7 +143,17 @@ class History {
       if ((await this.call('relocate', [id, town])).ok) this.accounts.get(id)!.town = town;
     };
     const pay = () => this.pay(id, this.random.percent(50));
-    await this.pick([put, put, put, close, relocate, pay, pay, () => this.retry(), () => this.setRate()])();
+    await this.pick([
+      put,
+      put,
+      put,
+      close,
+      relocate,
+      pay,
+      pay,
+      () => this.retry(),
+      () => this.setRate(),
+    ])();
   }
 
   /**
@@ -141,9 +173,11 @@ class History {
   async edit(): Promise<void> {
     const [id, account] = [this.pick(['a', 'd', 'e']), this.newAccount()];
     const key = `${this.installed.collection}:${id}`;
-    const repair = await this.scene.edit({ [key]: storedForm(this.installed, account) }).catch((error: Untyped) => {
-      if (error.code !== 'TABLE_EDIT_REFUSED') throw error;
-    });
+    const repair = await this.scene
+      .edit({ [key]: storedForm(this.installed, account) })
+      .catch((error: Untyped) => {
+        if (error.code !== 'TABLE_EDIT_REFUSED') throw error;
+      });
     this.note(repair ? 'edited' : 'edit refused', [id, account]);
     if (!repair) return;
     this.store(id, account);
@@ -169,7 +203,8 @@ class History {
 
   /** A new revision, the installed one, or an earlier one. */
   chooseRevision(): { revision: Revision; kinds: string[] } {
-    if (this.isUnfinished && this.random.percent(40)) return { revision: this.installed, kinds: [] };
+    if (this.isUnfinished && this.random.percent(40))
+      return { revision: this.installed, kinds: [] };
     if (this.random.percent(15)) return { revision: this.pick(this.revisions), kinds: [] };
     return nextRevision(this.installed, this.log.length, this.random);
   }
@@ -178,7 +213,8 @@ class History {
     const { revision, kinds } = this.chooseRevision();
     let isOverlapped = false;
     const interfere = async (isLate: boolean): Promise<void> => {
-      if (!isLate || hasLateWriters) for (let count = 0; count < 2; count++) await this.write(isLate);
+      if (!isLate || hasLateWriters)
+        for (let count = 0; count < 2; count++) await this.write(isLate);
       await this.check();
       if (mayOverlap && !isOverlapped && this.random.percent(15)) {
         isOverlapped = true;
@@ -195,7 +231,8 @@ class History {
       });
       if (!isOverlapped) this.isUnfinished = false;
       for (const kind of kinds) this.note(`accepted ${kind}`);
-    } catch (error: Untyped) {
+    } catch (thrown) {
+      const error: Untyped = thrown;
       if (error === interruption) this.note('interrupted');
       else if (isOverlapped && overtakenCodes.includes(error.code)) this.note(error.code);
       else if (error.code !== 'TABLE_DEPLOY_REFUSED' || revision === this.installed) throw error;
@@ -212,9 +249,10 @@ class History {
       rate: this.rate,
     });
     const { events } = await table.$events[installed.stream.name].read({});
-    expect(events.map(({ value }: Untyped) => value), 'the events').toEqual(
-      payments.map(({ input }) => ({ [installed.stream.field]: input[1] })),
-    );
+    expect(
+      events.map(({ value }: Untyped) => value),
+      'the events',
+    ).toEqual(payments.map(({ input }) => ({ [installed.stream.field]: input[1] })));
     for (const town of towns) await this.checkList(table, 'town', town);
     await this.checkList(table, 'mail', this.pick(mails));
     await this.checkOldClient();
@@ -224,12 +262,17 @@ class History {
     const index = field === 'town' ? this.installed.byTown : this.installed.byMail;
     if (index === null) return;
     const group = groupIn(index, text);
-    const page = await table.$rows[this.installed.collection].list(index.name, { group }).catch((error: Untyped) => {
-      if (error.refusal !== 'index-incomplete' || !this.isUnfinished) throw error;
-    });
+    const page = await table.$rows[this.installed.collection]
+      .list(index.name, { group })
+      .catch((error: Untyped) => {
+        if (error.refusal !== 'index-incomplete' || !this.isUnfinished) throw error;
+      });
     const members = [...this.accounts].filter(([, one]) => groupIn(index, one[field]) === group);
     if (page === undefined) this.seen.add('list refused');
-    else expect(page.rows.map(({ id }: Untyped) => id).sort(), `the list of ${group}`).toEqual(members.map(([id]) => id).sort());
+    else
+      expect(page.rows.map(({ id }: Untyped) => id).sort(), `the list of ${group}`).toEqual(
+        members.map(([id]) => id).sort(),
+      );
   }
 
   /** An old client gets the right value of each field that it knows, or an error. */
@@ -253,7 +296,11 @@ class History {
 async function runHistory(seed: number, seen: Set<string>): Promise<void> {
   const random = chance(seed, 'revisions');
   const partners = seed % 3 === 0 ? [devAccount(2).publicKey] : [];
-  const history = new History(await deploymentScene(definitionFor(firstRevision), partners), random, seen);
+  const history = new History(
+    await deploymentScene(definitionFor(firstRevision), partners),
+    random,
+    seen,
+  );
   try {
     for (let round = 0; round < 6; round++) {
       for (let count = random.below(8); count > 0; count--) await history.write();
@@ -265,9 +312,9 @@ async function runHistory(seed: number, seen: Set<string>): Promise<void> {
     await history.scene.deploy(definitionFor(history.installed));
     history.isUnfinished = false;
     await history.check();
-  } catch (error: Untyped) {
-    error.message = `seed ${seed}: ${error.message}\n${history.log.slice(-30).join('\n')}`;
-    throw error;
+  } catch (error) {
+    const message = `seed ${seed}: ${Object(error).message}\n${history.log.slice(-30).join('\n')}`;
+    throw Object.assign(Object(error), { message });
   }
 }
 
@@ -287,7 +334,10 @@ test('an edit that the definition could not live with changes nothing', async ()
     [{ '_events:paid/0000000000000001': { timeMs: 0, value: { sum: '1' } } }, 'the stream paid'],
   ];
   for (const [rows, text] of cases)
-    await expect(scene.edit(rows)).rejects.toMatchObject({ code: 'TABLE_EDIT_REFUSED', message: expect.stringContaining(text) });
+    await expect(scene.edit(rows)).rejects.toMatchObject({
+      code: 'TABLE_EDIT_REFUSED',
+      message: expect.stringContaining(text),
+    });
   expect(scene.rows()).toEqual(before);
 });
 
@@ -296,7 +346,9 @@ test('an edit that overlaps the repair of another one falsifies no list', async 
   const row = (id: string) => ({ [`accounts:${id}`]: { amount: 1, town: 'Accra', mail: id } });
   const repair = await scene.edit(row('ama'));
   await repair({ beforeSend: () => scene.edit(row('kofi')) });
-  expect((await scene.table.$rows.accounts.list('byTown', { group: 'Accra' })).rows).toHaveLength(2);
+  expect((await scene.table.$rows.accounts.list('byTown', { group: 'Accra' })).rows).toHaveLength(
+    2,
+  );
 });
 
 test('no accepted deployment or edit loses a value, repeats an id or falsifies a list', async () => {

@@ -106,16 +106,13 @@ export const changeKinds = Object.keys(changesOf(firstRevision, 0));
 export function nextRevision(old: Revision, tag: number, random: Chance) {
   const draw = (): string => changeKinds[random.below(changeKinds.length)]!;
   const kinds = [...new Set(random.percent(30) ? [draw(), draw()] : [draw()])];
-  const revision = kinds.reduce((before: Revision, kind) => {
-    const { edit, migration, remedy } = changesOf(before, tag)[kind]!;
-    const changed = { ...before, ...edit };
-    if (random.percent(35)) return changed;
-    return {
-      ...changed,
-      ...remedy,
-      migrations: [...changed.migrations, ...(migration ? [migration] : [])],
-    };
-  }, old);
+  let revision = old;
+  for (const kind of kinds) {
+    const { edit, migration, remedy } = changesOf(revision, tag)[kind]!;
+    revision = { ...revision, ...edit };
+    if (random.percent(35)) continue;
+    revision = { ...revision, ...remedy, migrations: revision.migrations.concat(migration ?? []) };
+  }
   return { revision, kinds };
 }
 
