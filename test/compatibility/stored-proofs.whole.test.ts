@@ -28,8 +28,8 @@ const titled = (answers: readonly Answer[]) =>
 /** Repeats a recorded `verify`. If that succeeded, a changed byte in its file must make it fail. */
 async function expectVerdict({ replay, ask, path }: Workspace, was: Answer): Promise<void> {
   const is = await replay(was);
-  if (was.exitCode !== 0) return;
-  expect(dataOf(is)).toMatchObject({ verdict: 'verified' });
+  if (was.exitCode !== 0 && was.exitCode !== 8) return;
+  expect(dataOf(is)).toMatchObject({ verdict: was.exitCode === 0 ? 'verified' : 'failure-proved' });
   const bytes = readFileSync(path(was.words[1]!));
   writeFileSync(path('flipped'), flipped(bytes, bytes.length >> 1));
   expect((await ask(was.words.with(1, 'flipped'))).exitCode).toBeOneOf([4, 5]);
@@ -141,11 +141,11 @@ describe.each(Object.keys(copies))('%s', (name) => {
         one === target ? change(bytes) : bytes,
       );
     const report = await verifyWith({ ...copies[name]![file] });
-    expect(report).toMatchObject({ verdict: 'verified' });
+    expect(report).toMatchObject({ code: null });
     expect(changed(released, report)).toEqual([]);
 
     const damaged = await verifyWith({}, file, (bytes) => flipped(bytes, bytes.length >> 1));
-    expect(damaged).not.toMatchObject({ verdict: 'verified' });
+    expect(damaged).not.toMatchObject({ code: null });
     for (const copy of input)
       expect(
         await verifyWith({ input }, copy, (bytes) => flipped(bytes, bytes.lastIndexOf('3'))),

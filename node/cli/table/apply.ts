@@ -4,9 +4,10 @@ import { parseJson } from '../../../protocol/json.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import { plainText, shellWord } from '../../base/text.ts';
+import { counted, plainText, shellWord } from '../../base/text.ts';
 import { piecesText } from '../../client/tables/text.ts';
 import type { PiecesDone } from '../../client/tables/write/follow.ts';
+import type { AppliedBatch } from '../../client/tables/write/result.ts';
 import { timeoutMsMax } from '../../client/tables/write/write-deadline.ts';
 import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -14,11 +15,10 @@ import { batchIn } from '../../verifier/tables/rows-file.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import { parseTokens, priceLimit } from '../account/keys.ts';
 import { withFateOf } from '../connection/connect.ts';
-import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import { defineCommand } from '../frame/command.ts';
-import { usageError } from '../frame/error.ts';
+import { exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { appliedLines, costLine } from './applied-lines.ts';
 import { inputFileOptions, openInputFile, refusingRepeats } from './input-file.ts';
@@ -36,9 +36,9 @@ import {
 } from './open.ts';
 import { checkHideOptions, hiddenMessages, hideOptions } from './private-fields.ts';
 import { batchProgress } from './progress.ts';
-import { pieceSaver, writeRefusals } from './refusals-file.ts';
+import { pieceSaver, refusedRequests, writeRefusals } from './refusals-file.ts';
 import { showSplit } from './split-lines.ts';
-import type { TicketFolder } from './tickets.ts';
+import { hadNoEffect, superviseTicket, ticketsOf } from './supervise-ticket.ts';
 
 export const fuelOption = {
   ...countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
@@ -59,50 +59,26 @@ export function parseJsonArgument(name: string, text: string | undefined): unkno
 /** An edit with one of these codes has been counted as an approval, which is its outcome. */
 const approvalCodes: readonly unknown[] = ['TABLE_APPROVAL_PENDING', 'TABLE_ALREADY_DECIDED'];
 
-export async function ticketsOf(context: Context, dataDir: string | undefined) {
-  const { ticketFolder } = await import('./tickets.ts');
-  return ticketFolder(dataDirectory(context, dataDir), context.output.warn);
-}
-
-/**
- * Deletes the ticket only after its outcome has reached the user. Otherwise says how to go on.
- * @param mayBeUnread - Whether a closed pipe counts as that. The next equal command is then not a retry.
- */
-export function superviseTicket(
-  tickets: TicketFolder,
-  { output, afterReport }: Context,
-  mayBeUnread = false,
-) {
-  const ticket = { state: 'open' as 'open' | 'decided' | 'blocked' };
-  const advice = (): string | null =>
-    tickets.file() === ''
-      ? null
-      : `Run the same command again with the same data directory. While its ticket ${shellWord(tickets.file())} exists, the write cannot be applied twice.`;
-  output.repeating(() => (ticket.state === 'open' ? advice() : null));
-  afterReport(async (isDelivered, isUnread) => {
-    try {
-      if (ticket.state !== 'decided' || tickets.file() === '') return;
-      if (isDelivered || (isUnread && mayBeUnread)) await tickets.forget();
-      else output.warn(`the outcome may not have reached you. ${advice()}`);
-    } finally {
-      await tickets.unlock();
-    }
-  });
-  return ticket;
-}
-
-/** An error from before the ticket was read says nothing about an interrupted command, so it loses its claim. */
-export function hadNoEffect(error: unknown, tickets: TicketFolder): boolean {
-  if (!tickets.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
-  return Reflect.get(Object(error), 'mayBeApplied') === false;
-}
-
 /** Adds the path of the ticket that is in the way. */
 function blockedError(error: TableError, path = 'its ticket'): Error {
   const hint = error.detail.ticket?.piece
     ? 'To finish the interrupted write, run its command again with the same data directory; only --program, --fuel and --rounds may differ. Keep its ticket, or lines would be applied twice.'
     : `To finish the interrupted write, run its command again unchanged, with the same data directory. To send this request as a further write, first delete ${shellWord(path)}`;
   return withFateOf(error, catalogued(error.code, error.message, hint));
+}
+
+/** Exit code 0 says that every message took effect, unless the user has asked for the list of the others. */
+function exitCodeOf(
+  { refused, replies }: Pick<AppliedBatch, 'refused' | 'replies'>,
+  refusalsFile: string | undefined,
+  output: Context['output'],
+): number {
+  const count = refused + refusedRequests(replies).length;
+  if (count === 0 || refusalsFile !== undefined) return exitCodes.done;
+  output.note(
+    `The exit code is ${exitCodes.jobFailed}, because of ${counted(count, 'message')} without effect. Each run applies any other messages, so repeat only those that were refused. --refusals FILE accepts and saves them.`,
+  );
+  return exitCodes.jobFailed;
 }
 
 export const tableApply = defineCommand({
@@ -170,7 +146,7 @@ export const tableApply = defineCommand({
     ),
     id: textOption(
       'ID',
-      'Idempotency key: repeats within five minutes apply the batch once, and so does any retry of an interrupted command with the same data directory.',
+      'Idempotency key: the batch is applied once, by any repeat with the same data directory, or from elsewhere within five minutes.',
     ),
     firstSent: textOption(
       'TIME',
@@ -188,7 +164,9 @@ export const tableApply = defineCommand({
     ),
     expect: countOption('VERSION', 'Fail unless the table has this version.'),
     receipt: fileOption('Output file for the receipt, written even if the batch fails.'),
-    refusals: fileOption('Output file for the refused messages, as lines of JSON.'),
+    refusals: fileOption(
+      'Accept refused messages with exit code 0, and save them as lines of JSON.',
+    ),
     fuel: fuelOption,
     budget: textOption(
       'N',
@@ -278,11 +256,12 @@ export const tableApply = defineCommand({
             throw error;
           });
         await writeRefusals(refusalsFile, tried);
-        return printResult(context, { dryRun: true, ...tried }, [
+        printResult(context, { dryRun: true, ...tried }, [
           'dry run: nothing was changed or paid. The batch would make:',
           ...appliedLines(tried, refusalsFile),
           ...changedRowLines(tried.changed),
         ]);
+        return exitCodeOf(tried, refusalsFile, output);
       }
       const tickets = await ticketsOf(context, values.dataDir);
       const ticket = superviseTicket(tickets, context);
@@ -313,7 +292,7 @@ export const tableApply = defineCommand({
               applied ? appliedLines(applied, refusalsFile) : [],
             );
         }
-        if (isUnapplied || approvalCodes.includes(detail?.code)) ticket.state = 'decided';
+        if (isUnapplied || approvalCodes.includes(detail?.code)) ticket.state = 'ended';
         throw error;
       };
       const display = batchProgress(context, 'applying the batch');
@@ -337,10 +316,6 @@ export const tableApply = defineCommand({
         .catch(fail);
       output.writing(true);
       const { receipt, ...outcome } = applied;
-      if (outcome.resumed)
-        output.warn(
-          'an earlier attempt already applied this batch; running the command again will apply it a second time',
-        );
       if (outcome.repeated)
         output.note('this id was already applied, so this is its earlier outcome');
       if (outcome.refusals === null)
@@ -354,7 +329,8 @@ export const tableApply = defineCommand({
         ...appliedLines(applied, refusalsFile),
         costLine(applied.cost),
       ]);
-      ticket.state = 'decided';
+      await ticket.applied(outcome.resumed ?? false);
+      return exitCodeOf(applied, refusalsFile, output);
     });
   },
 });

@@ -22,12 +22,12 @@ import { usageError } from '../frame/error.ts';
 import { durationMs } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { costLine, firstLines } from './applied-lines.ts';
-import { hadNoEffect, superviseTicket, ticketsOf } from './apply.ts';
 import { rowsToImport } from './import/import.ts';
 import { type inputFileOptions, openInputFile } from './input-file.ts';
 import { printResult } from './open.ts';
 import { batchProgress } from './progress.ts';
 import { showSplit } from './split-lines.ts';
+import { hadNoEffect, superviseTicket, ticketsOf } from './supervise-ticket.ts';
 import type { TicketFolder } from './tickets.ts';
 
 type OperationCall = OptionValues<typeof inputFileOptions> &
@@ -68,9 +68,6 @@ async function callQuery({ context, access, operation, input, maxAge }: Operatio
   context.output.note(`version ${answer.version}, at ${new Date(answer.timeMs).toISOString()}`);
   printResult(context, answer, [JSON.stringify(answer.value)]);
 }
-
-const resumedWarning =
-  'an earlier attempt already applied this operation; running the command again will apply it a second time';
 
 const resumedRefusalWarning =
   'this is the refusal of an earlier attempt; run the command again to make a new one';
@@ -146,11 +143,11 @@ async function callWithTicket(call: OperationCall, folder: TicketFolder) {
   try {
     const outcome = await attemptTransaction({ send }, operation, input);
     const repeated = sent.batch?.resumed ?? false;
-    if (repeated) context.output.warn(outcome.ok ? resumedWarning : resumedRefusalWarning);
+    if (repeated && !outcome.ok) context.output.warn(resumedRefusalWarning);
     await printOutcome(call, { ...outcome, repeated }, sent.batch);
-    ticket.state = 'decided';
+    await ticket.applied(repeated);
   } catch (error) {
-    if (hadNoEffect(error, folder)) ticket.state = 'decided';
+    if (hadNoEffect(error, folder)) ticket.state = 'ended';
     throw error;
   }
 }
@@ -209,7 +206,7 @@ async function callBulk(call: OperationCall) {
   const outcome = await withProgress(call, (options) =>
     runBulkOperation(access, operation, input, { ...options, tickets: folder }),
   ).catch(async (error: unknown) => {
-    if (hadNoEffect(error, folder)) ticket.state = 'decided';
+    if (hadNoEffect(error, folder)) ticket.state = 'ended';
     if (error instanceof TableError && error.detail.receipt !== undefined) {
       context.output.note(costLine(error.detail.cost ?? null));
       if (file !== undefined) await writeTarget(file, error.detail.receipt);
@@ -217,10 +214,9 @@ async function callBulk(call: OperationCall) {
     throw error;
   });
   const { resumed, receipt } = outcome.batches[0]!;
-  if (resumed) context.output.warn(resumedWarning);
   if (file !== undefined) await writeTarget(file, receipt);
   await printBatches(call, outcome, `applied ${operation}`);
-  ticket.state = 'decided';
+  await ticket.applied(resumed ?? false);
 }
 
 /** An import never changes an existing row, so it needs no ticket. */

@@ -6,7 +6,7 @@ import { priceLimit } from '../account/keys.ts';
 import { maxAge } from '../connection/connect.ts';
 import { defineCommand, flagOf, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { fuelOption, parseJsonArgument, ticketsOf } from './apply.ts';
+import { fuelOption, parseJsonArgument } from './apply.ts';
 import { inputFileOptions } from './input-file.ts';
 import {
   countOption,
@@ -17,6 +17,7 @@ import {
   textOption,
   withTables,
 } from './open.ts';
+import { ticketsOf } from './supervise-ticket.ts';
 
 const options = {
   maxAge,

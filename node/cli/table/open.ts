@@ -63,13 +63,13 @@ export type Opened = {
  * @param use - A `report` repeats what the node says, and ignores `--trust`. Only a `write` needs a key
  *   for another owner's table. A `replay` is a read that runs whole groups, so it gets several sandboxes.
  */
-export function withTables(
+export function withTables<T>(
   context: Context,
   values: TableValues,
   use: 'report' | 'read' | 'replay' | 'write',
-  work: (opened: Opened) => Promise<void>,
+  work: (opened: Opened) => Promise<T>,
   noteTrust: (note: string) => void = context.output.note,
-): Promise<void> {
+): Promise<T> {
   const sandboxes = use === 'replay' ? sandboxCount(context) : 1;
   return askNode(values, context, async (node) => {
     const { signal } = context;
@@ -98,7 +98,7 @@ export function withTables(
     const warnOfSpace = spaceWarner(context.output.warn);
     const session = { ...opened, explainsRefusals: true, warnOfSpace };
     const tables = tableAccountOf(session);
-    await work({ tables, table, genesis, session }).catch((error: unknown) => {
+    return work({ tables, table, genesis, session }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
       if (!isUnknown || !isOwn) throw error;
       const explained = catalogued(

@@ -4,6 +4,8 @@
  * A ticket is the file NAME.json. Release 0.5 used NAME-VERSION.json with `--expect`. A running command
  * holds NAME.lock, which tells its ticket from one that was abandoned.
  *
+ * The ticket of an id that was applied moves to the folder `table-ids`, so that a late repeat knows its first time.
+ *
  * Equal transactions of `table call` may run together, so each has a ticket call-NAME-RANDOM.json of its own.
  * Its first command also holds NAME.first, which tells that command from a retry. Other commands test that lock
  * by taking it, so they hold NAME.probe meanwhile, or they would mistake each other for the first command.
@@ -54,7 +56,9 @@ export type TicketFolder = TicketKeeper & {
   /** The path of such a ticket, or undefined. */
   readonly abandonedCall: (call: string) => Promise<string | undefined>;
   /** Call this once the user has been told the outcome of the batch. */
-  readonly forget: () => Promise<void>;
+  readonly forget: (isApplied?: boolean) => Promise<void>;
+  /** How long ago this command's ticket was last written. */
+  readonly ageMs: () => Promise<number>;
   /** The path of this command's ticket, or '' if there is none. */
   readonly file: () => string;
   /** The path from which a ticket was read. */
@@ -86,6 +90,7 @@ export async function ticketFolder(
   warn: (text: string) => void = () => {},
 ): Promise<TicketFolder> {
   const folder = join((await operatorPaths(directory)).data, 'table-batches');
+  const idFolder = join(folder, '..', 'table-ids');
   const paths = new WeakMap<BatchTicket, string>();
   let own = { name: '', file: '' };
   let lock: FileLock | null = null;
@@ -205,7 +210,10 @@ export async function ticketFolder(
         );
       const [stored] = await namesOfBatch(name);
       own = { name, file: stored === undefined ? '' : pathOf(stored, 'json') };
-      return stored === undefined ? undefined : read(stored);
+      if (stored !== undefined) return read(stored);
+      const used = isOfId(name) ? await readTicket(join(idFolder, `${name}.json`)) : undefined;
+      // Only the ledger judges whether the id was used for other messages.
+      return used && { ...used, batch: undefined };
     },
     abandoned: async (batch) => {
       const found: BatchTicket[] = [];
@@ -221,15 +229,23 @@ export async function ticketFolder(
       return found;
     },
     set,
-    forget: async () => {
-      if (own.file !== '') await rm(own.file, { force: true });
+    ageMs: async () => Date.now() - (await stat(own.file)).mtimeMs,
+    forget: async (isApplied = false) => {
+      const { name, file } = own;
+      if (file !== '' && isApplied && isOfId(name))
+        await ifWritable(name, async () => {
+          await makeFolder(idFolder, 0o700);
+          await rename(file, join(idFolder, `${name}.json`));
+          await flushFolder(idFolder);
+        });
+      if (file !== '') await rm(file, { force: true });
       own = { ...own, file: '' };
     },
   };
 }
 
 async function readTicket(path: string): Promise<BatchTicket | undefined> {
-  const bytes = await readFile(path).catch(ignoring('ENOENT'));
+  const bytes = await readFile(path).catch(ignoring('ENOENT', 'ENOTDIR'));
   if (bytes === undefined) return undefined;
   const { data } = ticketSchema.safeParse(parseJson(bytes));
   if (data === undefined)

@@ -7,7 +7,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { getMaxListeners } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
@@ -368,6 +368,37 @@ test('a retry that differs neither pays nor reports the first outcome as its own
   }
   expect((await payment.apply(same)).data).toMatchObject({ resumed: true });
   expect([await payment.paid(), payment.ticketFiles()]).toEqual([1, []]);
+});
+
+test('an old ticket does not pass a further payment off as done', async () => {
+  const payment = newPayment();
+  await payment.interrupt({});
+  const [ticket] = payment.ticketFiles();
+  utimesSync(ticket!, 0, Date.now() / 1_000 - 3_600);
+  for (let attempt = 0; attempt < 2; attempt++) {
+    const { error, exitCode, data } = await payment.apply();
+    expect([error.code, exitCode, data.resumed]).toEqual(['TABLE_TICKET_OLD', 2, true]);
+    expect(error.hint).toContain(ticket);
+  }
+  expect(await payment.paid()).toBe(1);
+  rmSync(ticket!);
+  expect([(await payment.apply()).exitCode, await payment.paid()]).toEqual([0, 2]);
+});
+
+test('a refused message gives exit code 8, unless the refusals are saved', async () => {
+  const payment = newPayment();
+  const lines = [payment.line, pay('other', 2 ** 50)].map((line) => `${JSON.stringify(line)}\n`);
+  const stdin = async function* () {
+    yield Buffer.from(lines.join(''));
+  };
+  const exitCodes = [];
+  for (const flags of ['--dry-run', '--expect', '--refusals refused.jsonl']) {
+    const all = flags === '--expect' ? `--expect ${await version()}` : flags;
+    const { exitCode, data } = await payment.run(`table apply bank - ${all}`, { stdin });
+    expect(data.refused).toBe(1);
+    exitCodes.push(exitCode);
+  }
+  expect([exitCodes, await payment.paid(), payment.ticketFiles()]).toEqual([[8, 8, 0], 2, []]);
 });
 
 test('deleting the ticket goes on, and one that proves no effect says so', async () => {

@@ -412,10 +412,13 @@ const cases = Object.entries(matrix).flatMap(([kind, named]) =>
   Object.entries(named).map(([name, row]) => ({ kind, name, row })),
 );
 
-describe.each(cases)('$kind: $name', ({ kind, row }) => {
+describe.each(cases)('$kind: $name', ({ kind, name, row }) => {
+  // One message of the stored transition was refused.
+  const verdict = name === 'transition' ? 'failure-proved' : 'verified';
+
   test('is verified, and lists its assumptions and what was not compared', async () => {
     const found = await report(row.honest);
-    expect(found).toMatchObject({ kind, verdict: 'verified', isDevelopment: true });
+    expect(found).toMatchObject({ kind, verdict, isDevelopment: true });
     expect(found.display.warnings[0]).toContain('development network');
     expect(found.assumptions.join(' ')).toMatch(/\bif\b.*\b(lie|collude)\b/i);
     const open = found.dependencies.filter(({ status }) => status === 'not-compared');
@@ -445,7 +448,7 @@ describe.each(cases)('$kind: $name', ({ kind, row }) => {
         result: null,
         proved: null,
       });
-    else expect(strict.verdict).toBe('verified');
+    else expect(strict.verdict).toBe(verdict);
     const recent = await report(row.honest, {
       trust: { ...renewed, policy: { ...renewed.policy, recent: true } },
     });
@@ -473,7 +476,7 @@ describe.each(cases)('$kind: $name', ({ kind, row }) => {
 
   test('warns if former keys signed any part', async () => {
     const found = await report(row.former);
-    expect(found.verdict).toBe('verified');
+    expect(found.verdict).toBe(verdict);
     expect(found.warnings.join('\n')).toContain(formerKeys);
     expect(JSON.parse(JSON.stringify(found)).certainty.join('\n')).toContain(formerKeys);
     expect(found.signers!.lastEpoch).toBe(1);
@@ -500,7 +503,7 @@ describe.each(cases)('$kind: $name', ({ kind, row }) => {
     test('blames exactly the copy that differs', async () => {
       const { right, wrong } = row.copies!;
       const found = await report(row.honest, right);
-      expect(found.verdict).toBe('verified');
+      expect(found.verdict).toBe(verdict);
       expect(
         found.dependencies.filter(({ status }) => !['same', 'released'].includes(status)),
       ).toEqual([]);

@@ -35,7 +35,8 @@ test.each([
   ['both', 'not shown for 1 version'],
 ] as const)('the report on %s says "%s"', async (name, text) => {
   const found = await report(honest[name]);
-  expect(found).toMatchObject({ verdict: name === 'failed' ? 'failure-proved' : 'verified' });
+  // The single order has a refused message.
+  expect(found).toMatchObject({ code: null, hasFailed: name === 'failed' || name === 'single' });
   expect(JSON.stringify(found.facts)).toContain(text);
   expect(JSON.stringify(found.facts)).toContain('sealed at version 1');
 });

@@ -65,7 +65,7 @@ describe('a table', () => {
     const trust = { ...devTrust, policy };
     for (const file of filesOf(strong)) {
       const report = await verify(file, { trust });
-      expect(report.verdict).toBe('verified');
+      expect(report.code).toBeNull();
       expect(JSON.stringify(report.findings)).toMatch(
         /unless more than two thirds.* of some epoch .*forked/,
       );

@@ -36,7 +36,7 @@ test.each<[file: string, code: string | null, options: VerifyOptions]>([
   ['early.receipt', null, { maxAgeMs: 2 ** 50 }],
   ['early.receipt', 'AUDIT_TOO_OLD', { maxAgeMs: 1 }],
   ['early.receipt', null, { require: ['success'] }],
-  ['transition.receipt', null, { require: ['success'] }],
+  ['transition.receipt', 'AUDIT_NO_SUCCESS', { require: ['success'] }],
   ['row.proof', 'AUDIT_NO_SUCCESS', { require: ['success'] }],
   ['exec.receipt', null, { ...command, file: copy('header.txt') }],
   ['exec.receipt', 'AUDIT_NOT_COMPARED', command],

@@ -26,11 +26,11 @@ test.each([
 });
 
 test.each([
-  ['row.proof', release02],
-  ['transition.receipt', release02],
-  ['bank.audit', release03],
-])('%s is verified, but not with another program', async (name, release) => {
-  expect(await release.report(name)).toMatchObject({ verdict: 'verified', hasFailed: false });
+  ['row.proof', 'verified', release02],
+  ['transition.receipt', 'failure-proved', release02],
+  ['bank.audit', 'verified', release03],
+])('%s is %s, but not with another program', async (name, verdict, release) => {
+  expect(await release.report(name)).toMatchObject({ verdict, code: null });
   const found = await release.report(name, { program: read('cat.wasm') });
   expect(found).toMatchObject(undecided('AUDIT_OTHER_PROGRAM'));
   await expect(release.report(name, { program: [] })).rejects.toThrow('empty list');

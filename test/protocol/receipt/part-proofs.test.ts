@@ -217,7 +217,7 @@ describe('the report', () => {
       messages: '4, of which 1 had no effect',
       outcomes: expect.stringMatching(/^root [\da-f]{64};/),
     });
-    expect((await report(honest.receipt)).summary).toContain('each with its own outcome');
+    expect((await report(honest.receipt)).failureText).toBe('1 of 4 messages had no effect');
     expect((await report(honest.receipt, { require: ['success'] })).code).toBe('AUDIT_NO_SUCCESS');
     const failed = await textsOf(honest.failed);
     expect([failed.entry, failed.outcomes]).toEqual([entry, undefined]);

@@ -45,6 +45,7 @@ export const commandCases: readonly ChoiceCase<CommandOptions>[] = [
     fields: ['--combine'],
     expect: 'shown',
     says: /added up/,
+    honest: { input: { a: twoFiles.a } },
     chosen: { setting: { combine: 'sum' } },
   },
   {
@@ -226,7 +227,7 @@ export const choices: Choice[] = choicesOf<CommandOptions>(submit, [
   {
     name: 'repeating a command without input',
     fields: [],
-    expect: 'caution',
+    expect: 'refused',
     says: /ran 3 items/,
     honest: { setting: { cut: 'none' }, input: {}, items: 1 },
     chosen: { items: 3 },

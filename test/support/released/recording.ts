@@ -1,8 +1,11 @@
 /** Writes and reads the fixture of a release: an archive of its files, its answers and its interface. */
+
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
+import { hex } from '../../../protocol/bytes.ts';
+import { groupWriter } from '../../../protocol/ledger/tables/order-store.ts';
 import type { Surface } from './surface.ts';
 
 /** Splits a command at its spaces, except between backticks. */
@@ -55,9 +58,31 @@ export function readAnswers<Answers>(fixture: string, directory: string): Answer
     .replaceAll('{place}', directory)
     // This field depends on the clock: the trust file was only seconds old at the time.
     .replaceAll('"mayHaveLeft": false', '"mayHaveLeft": true');
-  const recorded = JSON.parse(text);
+  const recorded = JSON.parse(text, (_, value) => withChangesOf09(value));
   // The fixtures of frozen rules name no commit, and have their answers at the top level.
   return recorded.answers ?? recorded;
+}
+
+/**
+ * Release 0.9 gives a failure or a refusal its own verdict and exit code, and names no writer of a group.
+ * What the earlier release printed decides where that applies.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: any part of a recorded document
+function withChangesOf09(value: any): unknown {
+  if (value?.verdict === 'verified' && 'findings' in value) {
+    const { record, cause, request = { status: 'done' } } = value.proved ?? {};
+    if (record?.writer === hex(groupWriter)) record.writer = null;
+    const hasFailed =
+      value.about === 'outcome'
+        ? cause !== null || request.status !== 'done'
+        : value.failure || record?.refused > 0 || record?.outcome.kind === 'failed';
+    return hasFailed ? { ...value, verdict: 'failure-proved' } : value;
+  }
+  if (value?.exitCode !== 0 || value.words === undefined) return value;
+  const { data } = value.documents.at(-1) ?? {};
+  const isApply = value.words[1] === 'apply' && !value.words.includes('--refusals');
+  const hasFailed = data?.verdict === 'failure-proved' || (isApply && data?.refused > 0);
+  return hasFailed ? { ...value, exitCode: 8 } : value;
 }
 
 export function writeSurface(fixture: string, surface: Surface): void {

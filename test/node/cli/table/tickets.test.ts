@@ -26,6 +26,22 @@ async function seenBy(directory: string, name: string, batch = name) {
     .finally(tickets.unlock);
 }
 
+test.each([true, false])(
+  'the first time of an id is kept if it was applied: %s',
+  async (isApplied) => {
+    const directory = newDirectory();
+    const first = await ticketFolder(directory);
+    await first.get('id-a');
+    await first.set('id-a', { ...ticket('1'), batch: 'batch', firstSentMs: 7 });
+    await first.forget(isApplied);
+    await first.unlock();
+    const later = await ticketFolder(directory);
+    onTestFinished(later.unlock);
+    expect((await later.get('id-a'))?.firstSentMs).toBe(isApplied ? 7 : undefined);
+    expect([await later.isEmpty(), await later.abandoned!('batch')]).toEqual([true, []]);
+  },
+);
+
 test('a ticket counts as abandoned only after its process has ended', async () => {
   const directory = newDirectory();
   const running = await ticketFolder(directory);

@@ -47,7 +47,7 @@ test.each([
   ['orders.receipts --input orders', 0],
   ['join.receipt --input sales.csv', 5],
   ['exec.receipt --program cat.wasm --input hamlet.txt --file header.txt', 0],
-  ['transition.receipt --input day.jsonl', 0],
+  ['transition.receipt --input day.jsonl', 8],
   ['tables.receipt --table tables.receipt.table --rows bank.jsonl --rows frozen.jsonl', 0],
   ['pages.receipt --table pages.receipt.table', 0],
   ['seat.proof --out saved', 2],
