@@ -24,6 +24,7 @@ def version_of(rows: dict[str, Any], *, is_short: bool = False) -> Any:
         time_ms=0,
         head=SimpleNamespace(value=SimpleNamespace(createdMs=5)),
         reader=SimpleNamespace(table=bytes(32)),
+        outline=lambda: None,
         has_short_cursors=lambda: is_short,
         values=lambda *keys: [rows.get(key) for key in keys],
         range=read_range,

@@ -5,6 +5,7 @@ from bisect import bisect_right
 from dataclasses import dataclass
 from typing import Any
 
+from .declared import undeclared
 from .errors import EventsMissedError, TableError, demand
 from .indexes import checked_limit, checked_name
 from .versions import OpenedVersion, ReadPoint
@@ -74,6 +75,11 @@ def read_events(
         raise TableError("TABLE_READ_STALE", reason)
     if handled + 1 < first:
         raise missed(f"{first - handled - 1} of them have expired", first)
+
+    # A reader first gets the events that a renamed stream still has.
+    shapes = (opened.outline() or {}).get("shapes")
+    if handled == last and shapes and stream not in shapes["events"]:
+        raise undeclared("stream", stream)
 
     count = min(checked_limit(limit), last - handled)
     rows = opened.range(f"{key}/", f"{key}/{handled + 1:016}", False, count)[0] if count else {}

@@ -10,6 +10,16 @@ from typing import Any
 
 from ..checker.rows import canonical
 from .batch import KEY_BYTES_MAX, is_text
+from .declared import (
+    RowId,
+    check_collection,
+    declared_value,
+    escaped,
+    former_names,
+    id_parts,
+    row_key,
+    sort_text,
+)
 from .errors import RefusalError, demand
 from .versions import OpenedVersion, ReadPoint
 
@@ -35,11 +45,21 @@ class IndexPage(ReadPoint):
     next: str | None
 
 
-def read_row(opened: OpenedVersion, collection: str, id: str) -> CollectionRow:
-    demand(isinstance(id, str), "the id of a row must be a string")
-    key = f"{checked_name(collection)}:{_escaped(id)}"
+def read_row(opened: OpenedVersion, collection: str, id: RowId) -> CollectionRow:
+    check_collection(opened.outline(), checked_name(collection))
+    key = row_key(opened.outline(), collection, id)
     [value] = opened.values(key) if is_text(key, KEY_BYTES_MAX) else [None]
+    if value is None:
+        _check_moved(opened, collection)
+    value = declared_value(opened.outline(), collection, value)
     return CollectionRow(opened.version, opened.time_ms, value)
+
+
+def _check_moved(opened: OpenedVersion, collection: str) -> None:
+    for former in former_names(opened.outline(), collection):
+        if opened.values(f"_indexes:{former}") != [None]:
+            reason = f"the deployment that moves the rows of {former} has not finished"
+            raise RefusalError.of(f"a read of {collection}", "index-incomplete", reason)
 
 
 def read_page(
@@ -53,7 +73,11 @@ def read_page(
 ) -> IndexPage:
     count = checked_limit(limit)
     demand(after is None or isinstance(after, str), "`after` must be the `next` of a page")
-    [state] = opened.values(f"_indexes:{checked_name(collection)}")
+    check_collection(opened.outline(), checked_name(collection), index)
+    has_parts = id_parts(opened.outline(), collection) is not None
+    demand(not has_parts, f"the ids of {collection} have parts, so read its entries with `range`")
+    _check_moved(opened, collection)
+    [state] = opened.values(f"_indexes:{collection}")
     if state is None:
         return IndexPage(opened.version, opened.time_ms, {}, None)
     advice = f"check the name {index}, or reindex {collection}"
@@ -65,7 +89,7 @@ def read_page(
     demand(group is None or "group" in kind, f"the index {index} has no groups")
     demand(bounds == (None, None) or "sort" in kind, f"the index {index} has no sort value")
 
-    lowest, highest = (None if bound is None else _sort_text(bound) for bound in bounds)
+    lowest, highest = (None if bound is None else sort_text(bound) for bound in bounds)
     groups = list(SHARD_NAMES) if group is None else [_group_text(group)]
     # Entries are spread evenly, so most shards need one request.
     share = min(count + 1, 2 * count // len(groups) + 2)
@@ -94,10 +118,11 @@ def read_page(
         cursor += mark
 
     ids = [id for _, id in page]
-    values = opened.values(*(f"{collection}:{_escaped(id)}" for id in ids))
+    values = opened.values(*(f"{collection}:{escaped(id)}" for id in ids))
     # An owner's edit has deleted a row without its entries.
     if None in values:
         raise incomplete
+    values = [declared_value(opened.outline(), collection, value) for value in values]
     return IndexPage(opened.version, opened.time_ms, dict(zip(ids, values, strict=True)), cursor)
 
 
@@ -124,10 +149,10 @@ def _fit_index(
     number = re.match(f"({NUMBER}) ", position)
     if number is None:
         return all(isinstance(bound, str) for bound in bounds)
-    if all(re.fullmatch(NUMBER, _sort_text(bound)) for bound in bounds):
+    if all(re.fullmatch(NUMBER, sort_text(bound)) for bound in bounds):
         return True
     # Only its row can tell a string of 16 digits from a number.
-    [row] = opened.values(f"{collection}:{_escaped(id)}")
+    [row] = opened.values(f"{collection}:{escaped(id)}")
     return number[1] in id or f'"{number[1]}' in str(canonical(row))
 
 
@@ -163,22 +188,10 @@ def _entries(
             yield start, str(id)
 
 
-def _escaped(text: str) -> str:
-    return text.replace("%", "%25").replace("/", "%2F")
-
-
 def _group_text(group: str | float) -> str:
     if isinstance(group, str):
-        return _escaped(group)
+        return escaped(group)
     is_valid = type(group) in (bool, int, float) and abs(group) < 2**53
     expected = "a string, a boolean, or a number that is below 2^53 in magnitude and not NaN"
     demand(is_valid, f"the group of an index must be {expected}")
     return str(canonical(group))
-
-
-def _sort_text(value: str | int) -> str:
-    if isinstance(value, str):
-        return re.sub("[\0-!]", lambda low: f"!{ord(low[0]):02x}", value)
-    is_valid = type(value) is int and abs(value) < 2**53
-    demand(is_valid, "a sort value must be a string or an integer")
-    return f"-{2**53 + value:016}" if value < 0 else f"{value:016}"

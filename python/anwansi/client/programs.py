@@ -1,8 +1,11 @@
-"""Finds out which entry points a table's program exports, and whether it is a definition."""
+"""Finds out which entry points a table's program exports, and what its definition declares."""
 
+import json
 from base64 import b32encode
 from collections.abc import Iterator
+from dataclasses import dataclass
 from io import BytesIO
+from typing import Any
 
 from ..checker.proofs import blob_cid
 from .errors import ApiError, ClientError
@@ -13,14 +16,27 @@ CUSTOM_SECTION = 0
 EXPORT_SECTION = 7
 DEFINITION_MARK = b"anwansi.definition"
 RUNTIME_SECTION = b"anwansi.runtime"
+OUTLINE_SECTION = b"anwansi.outline"
 
 
 def fetch_program(source: Source, cid: bytes) -> bytes:
     return source.ask(lambda node: _program_from(node, cid, "/v1/blobs/{}?fetch=true"))
 
 
-def fetch_runtime(source: Source, table: bytes, cid: bytes) -> int:
-    """The JavaScript runtime of a table's definition. Only runtimes from 3 on name themselves."""
+# What a definition declares, as docs/reference/definition-format.md describes it.
+Outline = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Installed:
+    """Only runtimes from 3 on name themselves, and only builds from 0.9 on have an outline."""
+
+    is_definition: bool = False
+    runtime: int = 2
+    outline: Outline | None = None
+
+
+def fetch_installed(source: Source, table: bytes, cid: bytes) -> Installed:
     path = f"/v1/tables/{table.hex()}/definition/{{}}"
     try:
         try:
@@ -31,10 +47,20 @@ def fetch_runtime(source: Source, table: bytes, cid: bytes) -> int:
     except ApiError as error:
         # The scope `read` excludes that route. The cursors of runtime 2 are valid for every table.
         if error.code == "API_SCOPE_REFUSED":
-            return 2
+            return Installed()
         raise
     text = _custom_text(program, RUNTIME_SECTION)
-    return int(text) if text.isdigit() and len(text) < 10 else 2
+    runtime = int(text) if text.isdigit() and len(text) < 10 else 2
+    return Installed(is_definition(program), runtime, _outline_of(program))
+
+
+def _outline_of(program: bytes) -> Outline | None:
+    try:
+        outline = json.loads(_custom_text(program, OUTLINE_SECTION))
+    except ValueError:
+        return None
+    is_valid = isinstance(outline, dict) and isinstance(outline.get("indexes"), dict)
+    return outline if is_valid else None
 
 
 def _program_from(node: Node, cid: bytes, path: str) -> bytes:

@@ -15,6 +15,7 @@ from ..signatures import signed_by
 from .block_age import BlockAges
 from .errors import ApiError, ClientError, TableError, wrong_answer
 from .node import BEHIND_CODE, Node, Source, staleness
+from .programs import Installed, fetch_installed
 
 ORDER_WAIT_SECONDS = 10
 CODE_OF_CHECK = {
@@ -57,8 +58,8 @@ class Reader:
     network: bytes
     table: bytes
     ages: BlockAges = field(default_factory=BlockAges)
-    # The runtime of each program that the table has had, by its content id.
-    runtimes: dict[bytes, int] = field(default_factory=dict)
+    # Each program that the table has had, by its content id.
+    programs: dict[bytes, Installed] = field(default_factory=dict)
 
     def retrying(self, seconds: float) -> Self:
         return replace(self, node=self.node.retrying(seconds))
@@ -88,6 +89,14 @@ class Reader:
         except Untold:
             raise TableError("AUDIT_POLICY", "the table is weaker than your policy") from None
         return replace(entry, value=head)
+
+    def installed(self, head: Entry) -> Installed:
+        cid = head.value.program
+        if cid is None or getattr(head.value, "separator", None) != "/":
+            return Installed()
+        if cid not in self.programs:
+            self.programs[cid] = fetch_installed(self.node, self.table, cid)
+        return self.programs[cid]
 
     def row(self, key: str) -> tuple[Any, Entry]:
         """The row's value or None, and the head with the row's proof."""

@@ -18,6 +18,7 @@ from ..trust import Trust
 from .batch import Message, checked_key, encode_batch, is_text
 from .block_age import BlockAges
 from .calls import Called, reply_of
+from .declared import NAME, RowId, meant_key, meant_prefix
 from .errors import ClientError, TableError, demand
 from .events import Event, EventPage, read_events
 from .ids import START_MARGIN_MS, IdWrite, now_ms
@@ -143,7 +144,14 @@ class Table:
         self._has_definition = False
 
     def get(self, key: str) -> Row:
-        value, head = self._reader.row(checked_key(key))
+        """The key of a definition's row is `COLLECTION:ID`, with the id as you know it."""
+        read = self._reader.row
+        value, head = read(checked_key(key))
+        if value is None and re.match(f"{NAME}:.", key, re.S):
+            installed = self._reader.installed(head)
+            if installed.is_definition:
+                stored = meant_key(installed.outline, key, lambda one: read(one)[0] is not None)
+                value, head = (value, head) if stored == key else read(checked_key(stored))
         return Row(value, **self._read_fields(head))
 
     def range(
@@ -157,8 +165,20 @@ class Table:
         """Reads the rows with a prefix, from the key `start` or after the key `after`."""
         if start is not None and after is not None:
             raise TableError("TABLE_RANGE", "a range starts either from a key or after a key")
-        first = next(key for key in (after, start, prefix) if key is not None)
-        rows, has_more, head = read_range(self._reader, prefix, first, after is not None, limit)
+        given = start if after is None else after
+        is_named = re.match(rf"{NAME}(\.{NAME})?:.", prefix, re.S)
+
+        def read(own: str) -> tuple[dict[str, Any], bool, Entry]:
+            first = own if given is None else given
+            return read_range(self._reader, own, first, after is not None, limit)
+
+        # A cursor is a stored key, so it shows which form of the prefix the first page had.
+        if is_named and given is not None and not given.startswith(prefix):
+            prefix = self._meant_prefix(prefix, self._reader.head())
+        rows, has_more, head = read(prefix)
+        if is_named and given is None and not rows:
+            stored = self._meant_prefix(prefix, head)
+            rows, has_more, head = (rows, has_more, head) if stored == prefix else read(stored)
         return RowRange(rows, has_more, **self._read_fields(head))
 
     def apply(
@@ -234,7 +254,7 @@ class Table:
             raise
 
     def row(
-        self, collection: str, id: str, *, max_age_ms: float | None = None, min_version: int = 0
+        self, collection: str, id: RowId, *, max_age_ms: float | None = None, min_version: int = 0
     ) -> CollectionRow:
         return read_row(open_latest(self._reader, max_age_ms, min_version), collection, id)
 
@@ -281,6 +301,10 @@ class Table:
             yield from page.events
             after = page.cursor
             time.sleep(0 if page.has_more else POLL_SECONDS)
+
+    def _meant_prefix(self, prefix: str, head: Entry) -> str:
+        installed = self._reader.installed(head)
+        return meant_prefix(installed.outline, prefix) if installed.is_definition else prefix
 
     def _check_definition(self, reader: Reader) -> None:
         """A plain program could give a meaning of its own to the messages of a definition."""

@@ -6,7 +6,7 @@ from typing import Any
 from ..checker.table import proved_entry
 from .errors import ClientError, TableError, demand
 from .node import BEHIND_CODE, Node
-from .programs import fetch_runtime
+from .programs import Outline
 from .ranges import read_range, read_rows
 from .reader import Entry, Reader
 
@@ -30,10 +30,10 @@ class OpenedVersion(ReadPoint):
 
     def has_short_cursors(self) -> bool:
         """Runtime 2 does not say in a cursor which list or stream has issued it."""
-        reader, cid = self.reader, self.head.value.program
-        if cid is not None and cid not in reader.runtimes:
-            reader.runtimes[cid] = fetch_runtime(reader.node, reader.table, cid)
-        return reader.runtimes.get(cid, 2) == 2
+        return self.reader.installed(self.head).runtime == 2
+
+    def outline(self) -> Outline | None:
+        return self.reader.installed(self.head).outline
 
     def values(self, *keys: str) -> list[Any]:
         return read_rows(self.reader, self.head, keys)
