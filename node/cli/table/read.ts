@@ -5,6 +5,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
 import type { ManyRows } from '../../client/tables/read/many-rows.ts';
+import { readByUserKeys } from '../../client/tables/read/user-keys.ts';
 import { howMany, otherRowsWarnings, versionText } from '../../client/tables/text.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
 import { keysOf } from '../account/keys.ts';
@@ -46,9 +47,9 @@ import { showSplit } from './split-lines.ts';
 import { tableStatus } from './status.ts';
 import { printVersion, transitionLine } from './version-lines.ts';
 
-type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & { readonly value: unknown };
+type ProvedRow = Pick<ManyRows, 'version' | 'proof'> & ManyRows['rows'][number];
 
-const oneRow = ({ rows, ...rest }: ManyRows): ProvedRow => ({ value: rows[0]!.value, ...rest });
+const oneRow = ({ rows, ...rest }: ManyRows): ProvedRow => ({ ...rows[0]!, ...rest });
 
 const get = defineCommand({
   name: 'table get',
@@ -62,7 +63,10 @@ const get = defineCommand({
     ['anwansi table get registry ama/ --range --proof ama.proof', 'All rows with this prefix.'],
     ['anwansi table get deals deal-1 --group-key deal.key', 'With its private fields.'],
   ],
-  arguments: { table, key: { kind: 'text', describe: 'Key of the row.' } },
+  arguments: {
+    table,
+    key: { kind: 'text', describe: 'Key of the row. For a definition, COLLECTION:ID.' },
+  },
   options: {
     ...tableOptions,
     ...versionOptions,
@@ -93,7 +97,7 @@ const get = defineCommand({
       { proof, ...row }: ProvedRow,
       statement?: Uint8Array,
     ): Promise<void> => {
-      const { shown, json } = await show(address, { key, value: row.value });
+      const { shown, json } = await show(address, row);
       if (statement !== undefined) await saveProof(values.statement!, statement, output);
       if (values.proof !== undefined) {
         await saveProof(values.proof, proof, output);
@@ -102,12 +106,12 @@ const get = defineCommand({
           output.warn,
         );
       }
-      printResult(context, { key, ...row, ...json }, [JSON.stringify(shown)]);
+      printResult(context, { ...row, ...json }, [JSON.stringify(shown)]);
     };
     checkedKey(key, null);
     const archived =
       mirror === undefined ? undefined : await archivedVersion(context, mirror, values);
-    const known = archived && oneRow(await archived.prove([key]));
+    const known = archived && oneRow(await readByUserKeys(null, [key], archived.prove));
     if (known && values.statement === undefined) return report(archived.table, known);
     const at = archived ? undefined : parseAt(values.at);
     const named = { ...values, table: archived ? hex(archived.table) : values.table };

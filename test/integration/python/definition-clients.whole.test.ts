@@ -45,7 +45,7 @@ const buyer = nativeKeys(buyerSeed).publicKey;
 
 // U+FFFD sorts below an astral character in UTF-8, and above it in UTF-16.
 const oddIds = ['a', 'a b', 'a!', 'a/b', 'a%2Fb', '%', '/', ' ', '😀', '\ufffd', 'é\n"', 'secret'];
-const ids = [...oddIds, ...Array.from({ length: 36 }, (_, n) => `n${n}`)];
+const ids = [...oddIds, 'x%2Fy', ...Array.from({ length: 35 }, (_, n) => `n${n}`)];
 const topics = ['a/b %😀', '', -1.5, false];
 const ranks = [-Number.MAX_SAFE_INTEGER, -10, -9, -1, 0, 7, Number.MAX_SAFE_INTEGER];
 const noteOf = (n: number) => ({
@@ -74,6 +74,7 @@ async function startSite() {
   const tracker = await openTable(trackerDefinition, at(url, 'tracker'));
   const notes = await openTable(notesDefinition, at(url, 'notes'));
   await Promise.all(ids.map((id, n) => notes.add({ id, note: noteOf(n) })));
+  await notes.addLine('INV/1');
   return { url, program, tracker, notes };
 }
 
@@ -180,6 +181,66 @@ function pythonTable(url = site.url, table = 'notes') {
 }
 
 // Needs Python with the package cryptography.
+type KeyReader = {
+  readonly get: (key: string) => Promise<{ value?: unknown }>;
+  readonly keysIn: (prefix: string) => Promise<string[]>;
+};
+const keyReaders: Record<string, KeyReader> = {
+  JavaScript: {
+    get: (key) => site.notes.$tables.get('notes', key),
+    keysIn: async (prefix) =>
+      (await site.notes.$tables.range('notes', prefix)).rows.map(({ key }) => key),
+  },
+  ...(!lacksPython && {
+    Python: {
+      get: (key) => pythonTable()('get', { key }),
+      keysIn: async (prefix) => Object.keys((await pythonTable()('range', { prefix })).rows!),
+    },
+  }),
+};
+const lineKey = 'lines:INV%2F1/0000000000000007';
+
+test.each(Object.entries(keyReaders))('%s takes keys as users know them', async (_, reader) => {
+  const noteWith = (id: string) => noteOf(ids.indexOf(id));
+  for (const [key, value] of Object.entries({
+    'notes:a/b': noteWith('a/b'),
+    'notes:%': noteWith('%'),
+    'notes:a%2Fb': noteWith('a/b'),
+    'notes:a%252Fb': noteWith('a%2Fb'),
+    'notes:a/c': null,
+    'lines:["INV/1",7]': 1,
+    [lineKey]: 1,
+    'lines:["INV/1",8]': null,
+  }))
+    expect((await reader.get(key)).value, key).toEqual(value);
+  // The first is the stored key of the id x/y, and also the id of another row.
+  for (const key of ['notes:x%2Fy', 'lines:INV/1/7'])
+    await failsWith(reader.get(key), 'TABLE_KEY_UNCLEAR');
+  await expect(reader.get('note:a')).rejects.toThrow('has no collection note');
+
+  expect(await reader.keysIn('lines:INV/1/')).toEqual([lineKey]);
+  expect(await reader.keysIn('lines:INV/2/')).toEqual([]);
+  const group = await reader.keysIn('notes.byTopic:a%2Fb %25😀/');
+  expect(group).not.toEqual([]);
+  expect(await reader.keysIn(`notes.byTopic:${topics[0]}/`)).toEqual(group);
+  await failsWith(reader.keysIn('notes:a/'), 'TABLE_KEY_UNCLEAR');
+});
+
+test('a statement is about the stored key, and meets a requirement with the id', async () => {
+  const { $tables } = site.notes;
+  const verdictOf = async (given: string, rowKey: string) =>
+    (await verify((await $tables.statement('notes', given)).statement, { trust: 'dev', rowKey }))
+      .verdict;
+  expect(await verdictOf('notes:a/b', 'notes:a/b')).toBe('verified');
+  expect(await verdictOf('notes:a/b', 'notes:a%2Fb')).toBe('verified');
+  expect(await verdictOf('notes:a%252Fb', 'notes:a%2Fb')).toBe('cannot-tell');
+  expect(await verdictOf('notes:a/c', 'notes:a%2Fc')).toBe('verified');
+  const { rows, version } = await $tables.getMany('notes', ['lines:["INV/1",7]', 'notes:a']);
+  expect(rows.map(({ key }) => key).sort()).toEqual([lineKey, 'notes:a']);
+  expect(await $tables.getAt('notes', 'lines:["INV/1",7]', version)).toMatchObject({ value: 1 });
+  expect((await $tables.range('notes', 'lines:["INV/1"]')).rows).toMatchObject([{ key: lineKey }]);
+});
+
 describe.skipIf(lacksPython)('Python', () => {
   const collection = 'notes';
 
@@ -219,9 +280,18 @@ describe.skipIf(lacksPython)('Python', () => {
       { index: 'byText', max: 7 },
     ])
       await failsWith(list(options), 'TABLE_CALL_REFUSED', { refusal: 'invalid-input' });
-    await failsWith(list({ index: 'byNew' }), 'TABLE_CALL_REFUSED', {
-      refusal: 'index-incomplete',
+    const undeclared = { refusal: 'unknown-operation' };
+    await failsWith(list({ index: 'byNew' }), 'TABLE_CALL_REFUSED', undeclared);
+    await failsWith(
+      python('row', { collection: 'note', id: 'a' }),
+      'TABLE_CALL_REFUSED',
+      undeclared,
+    );
+    await failsWith(python('events', { stream: 'paid' }), 'TABLE_CALL_REFUSED', undeclared);
+    expect(await python('row', { collection: 'lines', id: ['INV/1', 7] })).toMatchObject({
+      value: 1,
     });
+    await failsWith(python('row', { collection: 'lines', id: 'INV/1' }), 'USAGE');
   });
 
   test('reads the same events, and follows new ones', async () => {

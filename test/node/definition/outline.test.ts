@@ -4,6 +4,8 @@ import fc from 'fast-check';
 import * as v from 'valibot';
 import { expect, test } from 'vitest';
 import * as z from 'zod';
+import { readByUserKeys } from '../../../node/client/tables/read/user-keys.ts';
+import { verify } from '../../../node/client/verify.ts';
 import { fullOutlineOf } from '../../../node/definition/outline.ts';
 import { idRules } from '../../../node/definition/row-ids.ts';
 import { shapeOf } from '../../../node/definition/shapes.ts';
@@ -11,6 +13,9 @@ import { keyOfId, storedKey, userKey } from '../../../node/definition/user-keys.
 import { carriedOutline } from '../../../node/program/outline-section.ts';
 import items from '../../support/definition/items.ts';
 import { buildItems } from '../../support/definition/model.ts';
+import { statementScene } from '../../support/tables/statement-scene.ts';
+
+const { absence } = statementScene();
 
 test('a build carries the outline of its source, without the code that makes it', async () => {
   const program = await buildItems();
@@ -100,4 +105,35 @@ test('each row is found by its stored key, by its id, and by the key that is sho
       expect(keyOfId(outline, `${name}:${name === 'lines' ? JSON.stringify(id) : id}`)).toBe(key);
     }),
   );
+});
+
+test('without the program, as in a mirror, an id finds only the row of a collection', async () => {
+  const stored = [
+    '_indexes:a',
+    'a:x%2Fy',
+    'a:p%252Fq',
+    '_indexes:b',
+    'b:o/0000000000000001',
+    'c:x%2Fy',
+  ];
+  const read = async (keys: readonly string[]) => ({
+    rows: keys.map((key) => ({ key, value: stored.includes(key) ? 1 : null })),
+  });
+  const rowOf = async (key: string) => (await readByUserKeys(null, [key], read)).rows[0];
+  expect(await rowOf('a:x/y')).toEqual({ key: 'a:x%2Fy', value: 1 });
+  expect(await rowOf('b:["o",1]')).toEqual({ key: 'b:o/0000000000000001', value: 1 });
+  expect(await rowOf('a:x/z')).toMatchObject({ value: null });
+  for (const key of ['a:p%2Fq', 'c:x/y'])
+    await expect(rowOf(key)).rejects.toMatchObject({ code: 'TABLE_KEY_UNCLEAR' });
+});
+
+test.each([
+  ['accounts:INV/2027/1', 'cannot-tell'],
+  ['accounts:50% off', 'cannot-tell'],
+  ['lines:[2,1]', 'cannot-tell'],
+  ['accounts:INV%2F2027%2F1', 'verified'],
+  ['lines:a/0000000000000001', 'verified'],
+  ['ama/2026', 'verified'],
+])('the absence of %s, where a definition may have that id, is %s', async (rowKey, verdict) => {
+  expect(await verify(absence(rowKey), { trust: 'dev', rowKey })).toMatchObject({ verdict });
 });
