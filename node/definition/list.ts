@@ -13,7 +13,7 @@ import {
   sortText,
 } from './keys.ts';
 import type { Refuser } from './refusals.ts';
-import { idRules, prefixKey } from './row-ids.ts';
+import { type IdParts, idAfter, idRules, prefixKey } from './row-ids.ts';
 import type {
   AnyListOptions,
   AnyPrefixOptions,
@@ -208,9 +208,10 @@ function* listByPrefix(
   const [range] = yield [{ prefix, from, limit: limit + 2 }];
   const found = (range as KeyedValue[]).filter(({ key }) => after === null || key !== from);
   checkComplete(name, found.length > limit, options);
-  const { idOf, textOfKey } = idRules(name, idParts);
   const rows = found.slice(0, limit).map(({ key, value }) => ({
-    id: idOf(textOfKey(key) ?? refuse('invalid-row', `${key} has no id of ${name}`)),
+    id:
+      idAfter(idParts, options.prefix as IdParts, key.slice(prefix.length)) ??
+      refuse('invalid-row', `${key} has no id of ${name}`),
     value: listed.read(key, value),
   }));
   const next = found.length > limit ? found[limit - 1]!.key.slice(prefix.length) + mark : null;

@@ -8,7 +8,7 @@ import { demand } from './checks.ts';
 import { escaped, idOfKey, rowKey, separator, sortText, unescaped } from './keys.ts';
 import type { IdPartType, RowId } from './types.ts';
 
-type IdParts = readonly (string | number)[];
+export type IdParts = readonly (string | number)[];
 
 export type IdRules = {
   /** Throws for an id of another form. */
@@ -45,6 +45,7 @@ function partsText([first, ...rest]: IdParts): string {
 
 function partOf(text: string, type: IdPartType): string | number {
   if (type === 'number') return text[0] === '-' ? Number(text.slice(1)) - 2 ** 53 : Number(text);
+  if (!text.includes('!')) return text;
   return text.replace(/!(..)/g, (_, digits) => String.fromCharCode(Number.parseInt(digits, 16)));
 }
 
@@ -63,6 +64,20 @@ export function prefixKey(name: string, types: readonly IdPartType[], prefix: un
   const isPrefix = beginsLike(types, prefix) && prefix.length > 0 && prefix.length < types.length;
   demand(isPrefix, `a prefix of ${name} has some, but not all, of the parts [${types.join(', ')}]`);
   return `${name}:${partsText(prefix)}${prefix.length > 1 ? ' ' : ''}`;
+}
+
+/** Returns the id of the key that continues `prefixKey` with a text, or null. A list cannot afford to parse whole keys. */
+export function idAfter(types: readonly IdPartType[], prefix: IdParts, text: string): RowId | null {
+  const id = [...prefix];
+  for (const one of text.split(' ')) {
+    const type = types[id.length];
+    const part = partOf(one, type!);
+    const isPlain = type === 'string' && !/[^"-\uffff]/.test(one);
+    const isPart = type === 'string' || Number.isSafeInteger(part);
+    if (!isPlain && !(isPart && sortText(part) === one)) return null;
+    id.push(part);
+  }
+  return id.length === types.length ? id : null;
 }
 
 export function idRules(name: string, types?: readonly IdPartType[]): IdRules {

@@ -142,18 +142,24 @@ export type IndexPage<Row, Id = string> = {
   readonly next: string | null;
 };
 
-/** What only a collection with `idParts` has. */
-export type WithIdParts<C, Extra> = IdOf<C> extends string ? unknown : Extra;
+/**
+ * A union instead of overloads or a type parameter. With those, the type of a page would depend on the arguments,
+ * so a loop could not pass `next` as `after`, and `useLive` would see only the last overload.
+ */
+export type AnyListArguments<C extends CollectionDeclaration, More = unknown> =
+  | {
+      [Name in keyof C['indexes']]: [
+        index: Name,
+        ...options: ListArguments<C['indexes'][Name], More>,
+      ];
+    }[keyof C['indexes']]
+  | (IdOf<C> extends string ? never : [options: PrefixOptions<C> & More]);
 
 export type CollectionReader<C extends CollectionDeclaration> = {
   readonly get: (id: IdOf<C>) => SchemaOutput<C['schema']> | null;
   /** The row of each id, in the same order. */
   readonly getMany: (ids: readonly IdOf<C>[]) => (SchemaOutput<C['schema']> | null)[];
-  readonly list: (<Name extends keyof C['indexes'] & string>(
-    index: Name,
-    ...options: ListArguments<C['indexes'][Name]>
-  ) => IndexPage<SchemaOutput<C['schema']>, IdOf<C>>) &
-    WithIdParts<C, (options: PrefixOptions<C>) => IndexPage<SchemaOutput<C['schema']>, IdOf<C>>>;
+  readonly list: (...given: AnyListArguments<C>) => IndexPage<SchemaOutput<C['schema']>, IdOf<C>>;
   /** The row's key in the table. */
   readonly key: (id: IdOf<C>) => string;
 };

@@ -17,6 +17,13 @@ await shop.pay({ ...payment, cents: '1' });
 await shop.$rows.accounts.list('byBranch', { group: 'north' });
 // @ts-expect-error: a wrong index name
 await shop.$rows.accounts.list('byCity', { group: 'north' });
+// @ts-expect-error: a misspelled option
+await shop.$rows.accounts.list('byBranch', { group: 'north', limt: 1 });
+let after: string | null = null;
+do {
+  const page = await shop.$rows.accounts.list('byBranch', { group: 'north', after, limit: 9 });
+  after = page.next;
+} while (after !== null);
 await shop.$events.paid.read();
 // @ts-expect-error: a wrong event name
 await shop.$events.payed.read();

@@ -1,21 +1,19 @@
 /** Derives the type of a client from the type of a definition. */
 import type { BuiltInRefusal } from '../../definition/refusals.ts';
 import type {
+  AnyListArguments,
   CollectionDeclaration,
   CollectionsOf,
   CounterNames,
   IdOf,
   IndexGroup,
   IndexPage,
-  ListArguments,
   OwnRefusal,
-  PrefixOptions,
   SchemaInput,
   SchemaOutput,
   StreamsOf,
   TableDefinition,
   TableOperation,
-  WithIdParts,
 } from '../../definition/types.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
@@ -98,16 +96,6 @@ type OperationMethod<O extends TableOperation, T extends TableDefinition> = O ex
       RefusalOf<T>
     >[O['kind']];
 
-/** A union instead of overloads, because `useLive` would see only the last overload. */
-type WatchedListArguments<C extends CollectionDeclaration> =
-  | {
-      [Name in keyof C['indexes']]: [
-        index: Name,
-        ...options: ListArguments<C['indexes'][Name], LiveOptions>,
-      ];
-    }[keyof C['indexes']]
-  | (unknown extends WithIdParts<C, true> ? never : [options: PrefixOptions<C> & LiveOptions]);
-
 type CollectionClient<
   C extends CollectionDeclaration,
   Row = SchemaOutput<C['schema']>,
@@ -115,21 +103,16 @@ type CollectionClient<
 > = {
   /** `value` is null if there is no such row. */
   readonly get: (id: Id, options?: RecencyOptions) => Promise<ProvedValue<Row | null>>;
-  readonly list: (<Name extends keyof C['indexes'] & string>(
-    index: Name,
-    ...options: ListArguments<C['indexes'][Name], RecencyOptions>
-  ) => Promise<IndexPage<Row, Id> & ReadPoint>) &
-    WithIdParts<
-      C,
-      (options: PrefixOptions<C> & RecencyOptions) => Promise<IndexPage<Row, Id> & ReadPoint>
-    >;
+  readonly list: (
+    ...given: AnyListArguments<C, RecencyOptions>
+  ) => Promise<IndexPage<Row, Id> & ReadPoint>;
   /** Yields every row of one version, in no particular order. It needs no index, but downloads the whole table. */
   readonly all: (options?: RecencyOptions) => AsyncIterable<ProvedValue<Row> & { readonly id: Id }>;
   /** Yields the row or null, and then each change. */
   readonly watch: (id: Id, options?: LiveOptions) => AsyncIterable<LiveAnswer<Row | null>>;
   /** Yields one page of a list, and then each change. */
   readonly watchList: (
-    ...given: WatchedListArguments<C>
+    ...given: AnyListArguments<C, LiveOptions>
   ) => AsyncIterable<LiveAnswer<IndexPage<Row, Id>>>;
   /** A file for `anwansi verify` that shows the ids of all rows in a group, and that there are no others. */
   readonly proveGroup: (index: keyof C['indexes'], group: IndexGroup) => Promise<Uint8Array>;

@@ -9,6 +9,7 @@ import {
   keyText,
   lineCountMax,
   rowDepthMax,
+  rowValueBytesMax,
   valueText,
 } from '../../../protocol/table/row.ts';
 import { quoted, TableError } from './error.ts';
@@ -55,7 +56,9 @@ export function checkedKey(key: string, line: number | null): string {
 /** Validates a value and returns it as canonical JSON. @throws TableError TABLE_BATCH */
 export function checkedValue(value: unknown, key: string | null, line: number | null): string {
   try {
-    return valueText(hasUndefinedField(value, 0) ? parseJson(JSON.stringify(value)) : value);
+    return valueText(
+      hasUndefinedField(value, 0, { count: 0 }) ? parseJson(JSON.stringify(value)) : value,
+    );
   } catch (error) {
     return invalid(error, 'the message for each row', key, line);
   }
@@ -81,7 +84,10 @@ export function unlessInvalid<T>(read: () => T): T | null {
  * Rejects all other values that JSON lacks. `JSON.stringify` would silently turn them into null, which
  * deletes a row.
  */
-function hasUndefinedField(value: unknown, depth: number): boolean {
+function hasUndefinedField(value: unknown, depth: number, seen: { count: number }): boolean {
+  // A value that contains one object many times can be far larger as JSON than in memory.
+  if (++seen.count > rowValueBytesMax)
+    throw new InvalidRow(`a value has at most ${rowValueBytesMax} bytes`);
   const type = nonJsonType(value);
   if (type !== null) throw new InvalidRow(`a value must be JSON, but found ${type}`);
   if (typeof value !== 'object' || value === null) return false;
@@ -89,7 +95,7 @@ function hasUndefinedField(value: unknown, depth: number): boolean {
   const isList = Array.isArray(value);
   let isFound = false;
   for (const one of isList ? value : Object.values(value))
-    if ((one === undefined && !isList) || hasUndefinedField(one, depth + 1)) isFound = true;
+    if ((one === undefined && !isList) || hasUndefinedField(one, depth + 1, seen)) isFound = true;
   return isFound;
 }
 

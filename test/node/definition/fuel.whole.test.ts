@@ -221,3 +221,14 @@ test('finished migrations add almost no fuel, and old rows are still migrated', 
       { reply: { city: 'y', cents: 1, level: 7 } },
     ]);
 });
+
+test('a full page of a list by prefix fits into the default fuel', async () => {
+  const rows = Array.from(
+    { length: 500 },
+    (_, at) => [`lines:shop/${`${at}`.padStart(16, '0')} item`, { count: at }] as const,
+  );
+  const table = await memoryTable(await buildDefinition('lines.ts'), new Map(rows));
+  const [listed] = await table.run([{ key: 'countLines', message: { input: 'shop' } }]);
+  expect(listed!.outcome).toEqual(['done', { reply: 500 }]);
+  expect(shareOf(listed!)).toBeLessThan(0.8);
+});

@@ -22,6 +22,10 @@ export default defineTable(data, {
     db.users.insert(newId(), { email, age: 0 }),
   ),
   lines: data.query(v.string(), ({ db }, shop) => db.lines.list({ prefix: [shop] }).rows),
+  countLines: data.transaction(
+    v.string(),
+    ({ db }, shop) => db.lines.list({ prefix: [shop] }).rows.length,
+  ),
   number: data.bulk({ over: 'lines', allow: () => true, run: ({ id }) => ({ count: id[1] }) }),
   load: data.import({ allow: () => true }),
   loadUsers: data.import({ into: 'users', allow: () => true }),
