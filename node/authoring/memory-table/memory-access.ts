@@ -208,6 +208,7 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
       if (state.version >= minVersion) return latestVersion(state);
       throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
     },
+    firstOutline: state.program.sandbox.outline ?? null,
     preferNextNode: () => undefined,
     send: async ({ key, message }, deadline) => {
       const line = await beforeWrite(() => {

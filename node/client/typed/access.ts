@@ -68,6 +68,10 @@ export type TableAccess = {
   readonly writer: string;
   /** Never returns an earlier version than any call of this object has returned before. */
   readonly latest: (recency: RecencyOptions) => Promise<OpenedVersion>;
+  /** The outline that the program carried when the table was opened. */
+  readonly firstOutline?: DefinitionOutline | null;
+  /** Set by a client that has its own definition. See `input-checks.ts`. */
+  readonly checkInput?: (opened: OpenedVersion, line: TableMessage) => Promise<void>;
   /** Call this if the node proves nothing recent. */
   readonly preferNextNode: () => void;
   readonly send: (line: TableMessage, options: WriterSendOptions) => Promise<SentCall>;

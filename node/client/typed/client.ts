@@ -8,6 +8,7 @@
  * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` and `import/` the batches that are split.
  * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it
  *   and `outline.ts`, and `events.ts` follows a stream.
+ * - `declared.ts` and `input-checks.ts` refuse what the caller's copy could get wrong, if the installed program differs.
  * - `watch-methods.ts` makes those reads live, with `live.ts` and `read-set.ts`.
  * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
@@ -40,9 +41,10 @@ import {
 } from './calls.ts';
 import type { TableClient } from './client-types.ts';
 import { collectionOf, counterOf } from './collections.ts';
-import { type EventReadOptions, followEvents, readEvents } from './events.ts';
+import { type EventReadOptions, followEvents, type OwnStream, readEvents } from './events.ts';
 import { withHints } from './hints.ts';
 import { importRows } from './import/import.ts';
+import { withInputChecks } from './input-checks.ts';
 import { liveReads, type WatchRead } from './live.ts';
 import { networkAccess } from './network.ts';
 import { askProgram } from './reads.ts';
@@ -118,11 +120,11 @@ function methodOf(
   }
 }
 
-function streamOf(access: TableAccess, name: string, closed: AbortSignal): object {
+function streamOf(access: TableAccess, stream: OwnStream, closed: AbortSignal): object {
   return {
-    read: takingAtMost(1, 'read', readEvents.bind(null, access, name)),
+    read: takingAtMost(1, 'read', readEvents.bind(null, access, stream)),
     follow: taking(1, 'follow', (options?: EventReadOptions) =>
-      followEvents(access, name, closed, options),
+      followEvents(access, stream, closed, options),
     ),
   };
 }
@@ -133,7 +135,7 @@ export function typedClient<T extends TableDefinition>(
   table: TableAccess,
   closing = new AbortController(),
 ): TableClient<T> {
-  const access = withHints(table, operations);
+  const access = withInputChecks(withHints(table, operations), operations);
   const live = liveReads(access, closing.signal);
   const each = <Part>(
     parts: Readonly<Record<string, Part>>,
@@ -150,7 +152,9 @@ export function typedClient<T extends TableDefinition>(
       ...counterOf(access, name),
       ...counterWatchers(live, name),
     })),
-    $events: each(data.events ?? {}, (_, name) => streamOf(access, name, closing.signal)),
+    $events: each(data.events ?? {}, (_, name, { schema }) =>
+      streamOf(access, { name, schema }, closing.signal),
+    ),
     $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),
     $reindex: takingAtMost(2, '$reindex', buildIndexes.bind(null, access)),
     $address: access.address,

@@ -4,13 +4,17 @@ import { checkFields, demand } from '../../definition/checks.ts';
 import { type EventRow, emptyStream, type StreamBounds } from '../../definition/events.ts';
 import { eventKey, streamKey } from '../../definition/keys.ts';
 import type { KeyedValue } from '../../definition/list.ts';
+import type { ValueShape } from '../../definition/shapes.ts';
+import type { StandardSchema } from '../../definition/types.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
+import { doubtfulField, isReadable, objectsIn, ownShape, undeclared } from './declared.ts';
+import { knownOutline } from './outline.ts';
 import { openRecent, readRows } from './reads.ts';
 
 declare module '../../verifier/tables/error.ts' {
   interface TableErrorDetail {
-    /** Set for TABLE_EVENTS_MISSED: where a reader who accepts the gap can continue. */
+    /** Set for TABLE_EVENTS_MISSED and TABLE_EVENT_MISMATCH: where a reader who accepts the gap can continue. */
     readonly cursor?: string;
   }
 }
@@ -97,12 +101,58 @@ async function isUndone(
 /** The highest event number that a client has seen in each stream. Its reads never go back, so only an edit lowers it. */
 const lastSeen = new WeakMap<TableAccess, Map<string, number>>();
 
-/** @throws TableError TABLE_EVENTS_MISSED, TABLE_READ_STALE */
+/** Says how an event differs from the client's schema. If it does not, it gets the schema's defaults. */
+function adaptEvent(value: unknown, own: ValueShape, installed?: ValueShape): string | null {
+  // An omitted event is stored as null.
+  if (!isReadable(value, own) && !(value === null && own.optional)) return 'has another type';
+  for (const object of objectsIn(value, [own, installed])) {
+    const field = doubtfulField(object, null);
+    if (field !== undefined) return `lacks the field ${field}, which it may have by another name`;
+    for (const [name, shape] of Object.entries(object.own.fields))
+      if (!Object.hasOwn(object.value, name) && shape.default !== undefined)
+        object.value[name] = structuredClone(shape.default);
+  }
+  return null;
+}
+
+/** A stream as the client declares it. */
+export type OwnStream = { readonly name: string; readonly schema: StandardSchema };
+
+/**
+ * A reader first gets the events that come before a fault, so it loses none of a stream that was renamed.
+ * @throws TableError TABLE_EVENTS_MISSED, TABLE_EVENT_MISMATCH, TABLE_READ_STALE, RefusalError
+ */
 export async function readEvents(
   access: TableAccess,
-  stream: string,
+  { name, schema }: OwnStream,
   options: EventReadOptions = {},
 ): Promise<StreamPage<unknown>> {
+  const { opened, ...page } = await readStored(access, name, options);
+  const { events } = page;
+  const streams = (await knownOutline(opened))?.shapes?.events;
+  if (events.length === 0 && streams && !Object.hasOwn(streams, name))
+    throw undeclared('stream', name);
+  for (const [at, { value, cursor }] of events.entries()) {
+    const flaw = adaptEvent(value, ownShape(schema), streams?.[name]);
+    if (flaw === null) continue;
+    if (at > 0)
+      return {
+        ...page,
+        events: events.slice(0, at),
+        cursor: events[at - 1]!.cursor,
+        hasMore: true,
+      };
+    const message = `an event of ${name} does not match your schema, because it ${flaw}`;
+    throw new TableError('TABLE_EVENT_MISMATCH', message, { cursor });
+  }
+  return page;
+}
+
+async function readStored(
+  access: TableAccess,
+  stream: string,
+  options: EventReadOptions,
+): Promise<StreamPage<unknown> & { readonly opened: OpenedVersion }> {
   checkFields('a read of events', options, ['after', 'limit', 'maxAgeMs', 'minVersion', 'signal']);
   const { after = null, limit = pageEventsMax, ...recency } = options;
   const given = after === null ? null : parseCursor(after, stream);
@@ -158,13 +208,14 @@ export async function readEvents(
   if (count > 0 && events.length === 0) throw missed('an owner has deleted one', handled + 2);
   const reached =
     events.at(-1)?.cursor ?? cursorOf(handled, cursor.emittedMs ?? handledRow?.timeMs);
-  return { events, cursor: reached, hasMore: handled + events.length < last, version, timeMs };
+  const hasMore = handled + events.length < last;
+  return { events, cursor: reached, hasMore, version, timeMs, opened };
 }
 
 /** Ends without an error once `closed` is aborted. */
 export async function* followEvents(
   access: TableAccess,
-  stream: string,
+  stream: OwnStream,
   closed: AbortSignal,
   { after, maxAgeMs = followAgeMsMax, signal: own, ...options }: EventReadOptions = {},
 ): AsyncGenerator<StreamEvent<unknown> & ReadPoint> {

@@ -147,8 +147,10 @@ export async function networkAccess(
   fuel?: bigint,
 ): Promise<TableAccess> {
   // A plain program could give a meaning of its own to the messages of a definition.
-  await (await openLatest(session, table, anyAge)).withProgram(async () => undefined);
-  return accessThrough(openLatest, session, table, fuel);
+  const opened = await openLatest(session, table, anyAge);
+  await opened.withProgram(async () => undefined);
+  const firstOutline = await opened.carriedOutline();
+  return { ...accessThrough(openLatest, session, table, fuel), firstOutline };
 }
 
 /** For a deployment, which also reads a table that has no definition yet. */

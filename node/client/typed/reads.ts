@@ -259,6 +259,7 @@ export async function askProgram<Value>(
   collections: DataDeclaration['rows'] = {},
 ): Promise<ProvedValue<Value>> {
   const opened = await openRecent(access, recency);
+  await access.checkInput?.(opened, line);
   const options = { writer: access.writer, keyCountMax: queryKeyCountMax, collections };
   const value = await opened.withProgram((sandbox) => askSandbox(opened, sandbox, line, options));
   return { value: value as Value, version: opened.version, timeMs: opened.timeMs };

@@ -3,7 +3,7 @@ import { taking } from '../../definition/checks.ts';
 import type { DataDeclaration, RowId } from '../../definition/types.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
 import type { TableAccess } from './access.ts';
-import { collectionOf, counterOf, type ListOptions } from './collections.ts';
+import { collectionOf, counterOf, type ListOptions, listOptions } from './collections.ts';
 import type { LiveOptions, WatchRead } from './live.ts';
 import { askProgram } from './reads.ts';
 
@@ -31,9 +31,9 @@ export function collectionWatchers(live: WatchRead, name: string, data: DataDecl
     const id = structuredClone(given);
     return live(async (at) => (await collectionOf(at, name, data).get(id)).value, options);
   };
-  const watchList = (by: string | WatchedList, options: WatchedList = {}) => {
+  const watchList = (by: string | WatchedList, options?: WatchedList) => {
     const isIndex = typeof by === 'string';
-    const { maxAgeMs, signal, ...given } = isIndex ? options : (by ?? {});
+    const { maxAgeMs, signal, ...given } = listOptions(by, options);
     const bounds = structuredClone(given);
     const read = async (at: TableAccess) => {
       const { list } = collectionOf(at, name, data);

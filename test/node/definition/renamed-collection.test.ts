@@ -74,10 +74,10 @@ async function watchedClient(errors: Error[]) {
   return { counts, get: table.$rows.accounts.get };
 }
 
-test('the program runs once for all missing rows, and not for a row that exists', async () => {
+test('a program without an outline runs once for all reads', async () => {
   const { counts, get } = await watchedClient([]);
   await get('ama');
-  expect(counts.runs).toBe(0);
+  expect(counts.runs).toBe(1);
   await Promise.all(['a', 'b', 'c'].map((id) => get(id)));
   expect(counts.runs).toBe(1);
 });
