@@ -427,6 +427,8 @@ export function parseJson(bytes: Uint8Array): unknown {
 function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?: string): unknown {
   if (error instanceof ApiError || error instanceof ClientError) return error;
   if (signal.aborted) return signal.reason;
+  // The fetch of Next.js throws this during a build, to render the page for each request instead.
+  if (Object(error).digest === 'DYNAMIC_SERVER_USAGE') return error;
   const reason = plainText(innermost(error), 200);
   if (speaksNoHttp(error))
     return new ClientError(

@@ -216,6 +216,20 @@ test('`anwansi/client` exports this client, and bundles for browsers without Nod
   await expect(twin, 'what needs Node does not bundle').rejects.toThrow('node:fs');
 });
 
+test('passes on the error with which Next.js leaves a page to be rendered on request', async () => {
+  const statusAfter = (error: Error) =>
+    createClient({
+      url: 'http://localhost',
+      retries: 0,
+      fetch: () => Promise.reject(error),
+    }).status();
+  const dynamic = Object.assign(new Error('no-store'), { digest: 'DYNAMIC_SERVER_USAGE' });
+  await expect(statusAfter(dynamic)).rejects.toBe(dynamic);
+  await expect(statusAfter(new Error('down'))).rejects.toMatchObject({
+    code: 'CLIENT_UNREACHABLE',
+  });
+});
+
 test('untrusted text is reduced to one line of limited length without control characters', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'binary' }), fc.integer({ min: 1, max: 50 }), (text, length) => {
