@@ -64,7 +64,7 @@ export function outlineOf({ data, operations }: TableDefinition): DefinitionOutl
   );
   const migrations = data.migrations?.map((one) => ({
     text: migrationText(one),
-    ...('from' in one && { from: one.from }),
+    ...(one.from !== undefined && { from: one.from }),
   }));
   return {
     operations: Object.fromEntries(kinds),

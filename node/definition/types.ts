@@ -54,7 +54,7 @@ export type CollectionDeclaration<
 export type OldRow = any;
 
 /** Changes the old rows of a collection, or the settings. */
-export type RowMigration = { readonly over: string } & (
+export type RowMigration = { readonly over: string; readonly from?: undefined } & (
   | { readonly rename: Readonly<Record<string, string>> }
   | { readonly remove: readonly string[] }
   | { readonly fill: Readonly<Record<string, (row: OldRow, id: OldRow) => unknown>> }
@@ -69,6 +69,8 @@ export type RowMigration = { readonly over: string } & (
 export type CollectionMove = {
   readonly from: string;
   readonly into: string | null;
+  /** Tells the type checker which `when` is meant. */
+  readonly over?: undefined;
   readonly when?: (row: OldRow) => boolean;
 };
 
