@@ -237,6 +237,18 @@ describe.skipIf(chromiumPath === null)('the template web', () => {
     await shows(ama, /You paid €1\.00 to Zoë/);
   });
 
+  test('a clock that is 30 s ahead gives no alarm, and one that is far off is named', async () => {
+    await jonas.clock.setSystemTime(Date.now() + 30_000);
+    await jonas.reload();
+    await pay(jonas, 'Café', '1');
+    await hasBalance(jonas, '€110.34');
+    expect(await jonas.getByRole('alert').count()).toBe(0);
+    await jonas.clock.setSystemTime(Date.now() + 600_000);
+    await jonas.reload();
+    await expect.poll(() => jonas.locator('details').first().textContent(), slow).toMatch(/clock/);
+    await jonas.goto('about:blank');
+  });
+
   test('the node also accepts the page from 127.0.0.1, but not from another port', async () => {
     const allowed = async (origin: string) =>
       (await fetch(`${terminal.env.ANWANSI_API}/v1/status`, { headers: { origin } })).headers.get(

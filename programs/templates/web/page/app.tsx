@@ -3,6 +3,7 @@ import { useCall, useLive } from 'anwansi/hooks';
 import { type SubmitEvent, useState } from 'react';
 import { centsOf, money } from './money.ts';
 import { Notices } from './notices.tsx';
+import { ReadProblem } from './read-problem.tsx';
 import { send } from './requests.ts';
 import { signer } from './signer.ts';
 import { table } from './table.ts';
@@ -16,20 +17,16 @@ export function App() {
   const {
     value: account,
     isLoading,
-    isStale,
+    staleCause,
     error,
   } = useLive(table.$rows.accounts.watch, signer.id);
   return (
     <>
-      {isStale && (
-        <p className="notice" role="alert">
-          The node has not sent a recent proof, so these balances may be out of date.
-        </p>
-      )}
+      <ReadProblem cause={staleCause}>These balances may be out of date.</ReadProblem>
       <Notices />
       <div>
         {isLoading && <p role="status">Loading…</p>}
-        <ReadError error={error} />
+        <ReadProblem cause={error}>Your account cannot be shown.</ReadProblem>
         {account === null && <JoinForm />}
         {account && (
           <>
@@ -45,17 +42,6 @@ export function App() {
       </div>
       <Accounts />
     </>
-  );
-}
-
-function ReadError({ error }: { error: Error | null }) {
-  return (
-    error && (
-      <div className="problem" role="alert">
-        The accounts cannot be shown at the moment.
-        <details>{error.message}</details>
-      </div>
-    )
   );
 }
 
@@ -166,7 +152,7 @@ function Accounts() {
   return (
     <section>
       <h2>Accounts</h2>
-      <ReadError error={error} />
+      <ReadProblem cause={error}>The accounts cannot be shown.</ReadProblem>
       <ul>
         {list?.rows.map(({ id, value }) => (
           <li key={id}>

@@ -1,6 +1,7 @@
 /** Starts the page, or says why it cannot start. */
 import { StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
+import { ReadProblem } from './read-problem.tsx';
 
 const root = createRoot(document.getElementById('app')!);
 
@@ -13,9 +14,6 @@ import('./app.tsx').then(
     ),
   (error: Error) =>
     root.render(
-      <div className="notice" role="alert">
-        The wallet is not available at the moment. Reload the page to try again.
-        <details>{error.message}</details>
-      </div>,
+      <ReadProblem cause={error}>The wallet could not start. Reload the page.</ReadProblem>,
     ),
 );
