@@ -1,6 +1,7 @@
 /** Decides how the values of rows and messages are presented. Anyone can have written them. */
 import type { SentMessage } from '../../node/client/feed/one-version.ts';
 import { outcomeOfMessage } from '../../node/client/tables/text.ts';
+import type { ValueShape } from '../../node/definition/shapes.ts';
 import { tryOrNull } from '../../protocol/errors.ts';
 import { isRecord, parseJson } from '../../protocol/json.ts';
 import { timeMsMax } from '../../protocol/params.ts';
@@ -18,6 +19,33 @@ export function columnsOf(records: readonly ReadonlyMap<string, unknown>[]): rea
   const names = new Set(records.flatMap((record) => [...record.keys()]));
   const ranks = new Map([...names].map((name) => [name, rankOf(name)]));
   return [...names].sort((a, b) => ranks.get(a)! - ranks.get(b)!);
+}
+
+/** A value of a shape, for the reader to fill in. */
+export function exampleOf(shape: ValueShape): unknown {
+  if (shape.default !== undefined) return shape.default;
+  switch (shape.type) {
+    case 'string':
+      return '';
+    case 'number':
+      return 0;
+    case 'boolean':
+      return false;
+    case 'enum':
+      return shape.values[0];
+    case 'array':
+      return [exampleOf(shape.item)];
+    case 'tuple':
+      return shape.items.map(exampleOf);
+    case 'union':
+      return exampleOf(shape.options[0]!);
+    case 'object':
+      return Object.fromEntries(
+        Object.entries(shape.fields).map(([name, field]) => [name, exampleOf(field)]),
+      );
+    default:
+      return null;
+  }
 }
 
 /** What a message in the form of a signed request claims. `body` is JSON. */

@@ -71,6 +71,7 @@ test.skipIf(chromiumPath === null)(
       );
       expect(await text()).not.toContain('other rows in plain text');
       await shows(links.row(address, 'acct-0002', 1), /12,?000.*7 other rows in plain text/s);
+      expect(await text()).not.toContain('Save the proof');
     } finally {
       await browser.close();
     }

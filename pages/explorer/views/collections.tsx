@@ -196,9 +196,23 @@ function Rows({
   idOf,
 }: RowsProps & { readonly version: number; readonly idOf: (key: string) => string }) {
   const { collection, group, after } = selection;
-  const { rows, next, index, order, hasGroups } = page;
+  const { rows, next, index, order, hasGroups, groups } = page;
   if (hasGroups && group === undefined)
-    return <p class="hint">This index lists one group at a time. Enter the group.</p>;
+    return (
+      <>
+        <p class="hint">
+          This index lists one group at a time. Enter the group
+          {groups.length > 0 ? ', or choose one of these:' : '.'}
+        </p>
+        <p class="ids">
+          {groups.map((one) => (
+            <a key={one} href={links.collection(address, { collection, index, group: one })}>
+              <bdi>{nameText(one || '""')}</bdi>
+            </a>
+          ))}
+        </p>
+      </>
+    );
   const from = (start?: string): string =>
     links.collection(address, { collection, index, group, after: start });
   return (

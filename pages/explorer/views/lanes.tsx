@@ -63,6 +63,12 @@ export function Lanes({ job }: { readonly job: JobSplit }) {
           Show all {howMany(lanes.length, 'lane')}
         </button>
       )}
+      {lanes.some(({ drawn }) => drawn.some(({ status }) => status === 'passed-over')) && (
+        <p class="hint">
+          “Passed over” means that other validators finished the lane first. The validator may be
+          slower, or down.
+        </p>
+      )}
       {profile && <p class="hint">{conflictsText(profile, (key) => `“${nameText(key)}”`)}</p>}
     </>
   );

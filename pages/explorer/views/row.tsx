@@ -47,6 +47,23 @@ function Statement({ address, rowKey, at }: RowProps) {
   );
 }
 
+/** Nothing is shown if no row has the prefix. */
+function RangeLink({ address, prefix }: { readonly address: string; readonly prefix: string }) {
+  const range = useLoad(prefix, (signal) =>
+    perform(
+      'tables.js',
+      'range',
+      { table: address, prefix, after: undefined, limit: 1 },
+      { signal },
+    ),
+  );
+  return range.data?.rows.length ? (
+    <a class="button" href={links.range(address, prefix)}>
+      List the rows in <bdi>{nameText(prefix)}</bdi>
+    </a>
+  ) : null;
+}
+
 /** Links to the row's partition, and to the narrowest prefix that it has. */
 function RangeLinks({ address, rowKey }: Omit<RowProps, 'at'>) {
   const separator = useTable(address).data?.separator;
@@ -56,9 +73,7 @@ function RangeLinks({ address, rowKey }: Omit<RowProps, 'at'>) {
   return (
     <p class="actions">
       {[...prefixes].map((start) => (
-        <a key={start} class="button" href={links.range(address, start + separator)}>
-          List the rows in <bdi>{nameText(start + separator)}</bdi>
-        </a>
+        <RangeLink key={start} address={address} prefix={start + separator} />
       ))}
     </p>
   );
@@ -70,6 +85,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
   );
   const chain = useMemo(() => (row.data ? [chainView(row.data.explanation)!] : []), [row.data]);
   const [wantsStatement, setWantsStatement] = useState(false);
+  const [allowsOtherRows, setAllowsOtherRows] = useState(false);
   return (
     <Page
       title={nameText(rowKey)}
@@ -80,7 +96,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
       }
     >
       <Loaded from={row} wait="Verifying …">
-        {({ value, version, proof, otherCount, staleWarning }) => (
+        {({ storedKey, value, version, proof, otherCount, staleWarning }) => (
           <>
             <Card title="Value" aside={<Verified />}>
               {staleWarning && at === undefined && (
@@ -104,9 +120,9 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                 As of version {figure(version)} of the table.{' '}
                 {at !== undefined && <a href={links.row(address, rowKey)}>Show the latest value</a>}
               </p>
-              <RangeLinks address={address} rowKey={rowKey} />
+              <RangeLinks address={address} rowKey={storedKey} />
             </Card>
-            <History address={address} rowKey={rowKey} />
+            <History address={address} rowKey={storedKey} />
             <div class="halves">
               <Card title="Statement">
                 <p>
@@ -115,7 +131,7 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                 </p>
                 <div aria-live="polite">
                   {wantsStatement ? (
-                    <Statement address={address} rowKey={rowKey} at={version} />
+                    <Statement address={address} rowKey={storedKey} at={version} />
                   ) : (
                     <button type="button" class="main" onClick={() => setWantsStatement(true)}>
                       Get a statement
@@ -132,7 +148,13 @@ export function RowPage({ address, rowKey, at }: RowProps) {
                     </strong>
                   )}
                 </p>
-                <FileLinks what="proof" subject={rowKey} bytes={proof} />
+                {otherCount === 0 || allowsOtherRows ? (
+                  <FileLinks what="proof" subject={rowKey} bytes={proof} />
+                ) : (
+                  <button type="button" onClick={() => setAllowsOtherRows(true)}>
+                    Get the proof with the other rows
+                  </button>
+                )}
               </Card>
             </div>
             <Mount nodes={chain} />

@@ -3,13 +3,18 @@ import { useEffect } from 'preact/hooks';
 import type { SearchResult } from '../../../node/api-schema/routes/explorer.ts';
 import { routes } from '../../../node/api-schema/routes/routes.ts';
 import { call } from '../../../node/client/http/json-request.ts';
-import { unhex } from '../../../protocol/bytes.ts';
+import { isStorable } from '../../../node/definition/keys.ts';
+import type { DefinitionOutline } from '../../../node/definition/outline.ts';
+import { isRowKey, keyOfId, storedKey, userKey } from '../../../node/definition/user-keys.ts';
+import { hex, unhex } from '../../../protocol/bytes.ts';
+import { devAccount, devAccountCount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { Account, Card, Grid, Id, nameText, oneLine, Page } from '../components.tsx';
 import { hasDefinition, outlineOf } from '../definitions.ts';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
-import { ask, transport, useNetwork } from '../network.ts';
+import { ask, node, transport, useNetwork } from '../network.ts';
+import { perform } from '../start-worker.ts';
 
 export const search = (text: string) =>
   call(transport, routes.search, { query: { text } }, undefined);
@@ -20,20 +25,66 @@ type Match = Omit<SearchResult, 'kind'> & { readonly kind: SearchResult['kind'] 
 /** As many as the node searches for a key. */
 const searchedTableCount = 16;
 
-/** Only a table's program knows its collections, so this page asks the programs. */
-async function collectionsNamed(text: string, signal: AbortSignal): Promise<readonly Match[]> {
-  const key = /^([a-z][a-z\d]{0,31}):$/i.exec(text)?.[1];
-  if (key === undefined) return [];
-  const found: Match[] = [];
+/** The stored keys that a text can mean: a key, `COLLECTION:ID`, or an id in any collection. */
+function keysMeant(outline: DefinitionOutline, text: string): readonly string[] {
+  const names = [...Object.keys(outline.indexes), ...(outline.counters ?? [])];
+  const keys = [text, ...names.map((name) => `${name}:${text}`)].map((key) =>
+    keyOfId(outline, key),
+  );
+  return [...new Set([storedKey(outline, text), ...keys])].filter(
+    (key): key is string => key !== null && isRowKey(outline, key) && isStorable(key),
+  );
+}
+
+/** The collections and rows of a table, which only its outline can name. Null if it has no definition. */
+async function declaredMatches(
+  listed: SearchResult,
+  text: string,
+  signal: AbortSignal,
+): Promise<readonly Match[] | null> {
+  const table = await ask.table(unhex(listed.id)!);
+  if (!(await hasDefinition(table))) return null;
+  const outline = await outlineOf(table);
+  const task = { table: listed.id, keys: keysMeant(outline, text) };
+  const keys = await perform('tables.js', 'presentKeys', task, { signal });
+  const collections = Object.keys(outline.indexes).filter((name) =>
+    [name, `${name}:`].includes(text),
+  );
+  return [
+    ...collections.map((key): Match => ({ ...listed, kind: 'collection', key })),
+    ...keys.map((key): Match => ({ ...listed, kind: 'row', key: userKey(outline, key) })),
+  ];
+}
+
+/** The accounts that the explorer calls `dev0` or `validator 1`. */
+async function numberedAccounts(text: string): Promise<readonly string[]> {
+  const [, kind, digits] = /^(dev|validator|seat) ?(\d+)$/.exec(text.toLowerCase()) ?? [];
+  const number = Number(digits);
+  if (kind === undefined) return [];
+  if (kind === 'dev') return number < devAccountCount ? [hex(devAccount(number).publicKey)] : [];
+  const { seats } = await node.epoch();
+  return seats.filter(({ seat }) => seat === number).map(({ key }) => key);
+}
+
+async function findAll(text: string, namedAccounts: readonly string[], signal: AbortSignal) {
+  let { data: results, isPartial }: { data: readonly Match[]; isPartial: boolean } =
+    await search(text);
   for (const listed of (await search('')).data.slice(0, searchedTableCount)) {
     signal.throwIfAborted();
-    const table = await ask.table(unhex(listed.id)!);
     // Anyone can create a table whose program fails.
-    const outline = (await hasDefinition(table)) ? await outlineOf(table).catch(() => null) : null;
-    if (Object.hasOwn(outline?.indexes ?? {}, key))
-      found.push({ ...listed, kind: 'collection', key });
+    const declared = await declaredMatches(listed, text, signal).catch(() => undefined);
+    isPartial ||= declared === undefined;
+    if (declared == null) continue;
+    // The node guesses the start of a key, and so also finds the definition's own records.
+    const isKept = ({ id, kind, key }: Match): boolean =>
+      id !== listed.id || kind !== 'row' || (key === text && declared.length === 0);
+    results = [...results.filter(isKept), ...declared];
   }
-  return found;
+  const accounts = new Set([...namedAccounts, ...(await numberedAccounts(text))]);
+  return {
+    isPartial,
+    results: [...[...accounts].map((id): Match => ({ kind: 'account', id })), ...results],
+  };
 }
 
 function hrefOf({ kind, id, height, key }: Match): string {
@@ -82,17 +133,13 @@ export function SearchPage({ text }: { readonly text: string }) {
   const named = useNetwork().names.filter(({ name }) =>
     name.toLowerCase().includes(text.toLowerCase()),
   );
-  const found = useLoad(text, async (signal) => {
-    const { data, isPartial } = await search(text);
-    return {
-      isPartial,
-      results: [
-        ...named.map(({ key }): Match => ({ kind: 'account', id: key })),
-        ...(await collectionsNamed(text, signal)),
-        ...data,
-      ],
-    };
-  });
+  const found = useLoad(text, (signal) =>
+    findAll(
+      text,
+      named.map(({ key }) => key),
+      signal,
+    ),
+  );
   const { results = [], isPartial } = found.data ?? {};
   useEffect(() => {
     // The back button must not return to a page that leaves again.

@@ -173,7 +173,7 @@ function Definition({ table }: { readonly table: TableView }) {
         list={() => lastTransitions([address], recentCallCount)}
         limit={recentCallCount}
       />
-      {outline.data && <Operations address={address} operations={outline.data.operations} />}
+      {outline.data && <Operations address={address} outline={outline.data} />}
     </>
   );
 }

@@ -8,7 +8,7 @@ import type { OpenedVersion } from '../../../node/client/typed/access.ts';
 import { RefusalError } from '../../../node/client/typed/errors.ts';
 import { answerReads, readRows } from '../../../node/client/typed/reads.ts';
 import type { IndexState } from '../../../node/definition/indexes.ts';
-import { indexStatePrefix, separator } from '../../../node/definition/keys.ts';
+import { indexStatePrefix, separator, unescaped } from '../../../node/definition/keys.ts';
 import { type KeyedValue, type ListedCollection, listRows } from '../../../node/definition/list.ts';
 import type { IdPartType } from '../../../node/definition/types.ts';
 import { parseRow } from '../../../node/verifier/tables/batch.ts';
@@ -22,6 +22,7 @@ export const scanLimits = { rows: 20_000, bytes: 4 * 1024 * 1024 };
 /** An estimate from this many rows is usually within 5% of the table's size. */
 const sampleRowCount = 512;
 const searchBatchRowCount = 512;
+const groupCountMax = 30;
 
 /** Without `index`, the first index that needs no group is used. With null, none is. */
 export type RowSelection = {
@@ -53,6 +54,8 @@ export type CollectionRows = {
   readonly order: 'index' | 'id' | 'stored';
   readonly index: string | null;
   readonly hasGroups: boolean;
+  /** Until a group is chosen, the first few of them. A large table has only those of a sample. */
+  readonly groups: readonly string[];
   readonly rows: readonly KeyedValue[];
   readonly next: string | null;
 };
@@ -152,6 +155,15 @@ async function indexedRows(
   return { rows: rows.map(({ value }) => value as KeyedValue), next };
 }
 
+function groupsIn(lines: readonly string[], collection: string, index: string): readonly string[] {
+  const prefix = `${collection}.${index}:`;
+  const groups = lines
+    .map((line) => textAt(line))
+    .filter((key) => key.startsWith(prefix))
+    .map((key) => unescaped(key.slice(prefix.length).split(separator)[0]!));
+  return [...new Set(groups)].sort(compare).slice(0, groupCountMax);
+}
+
 export async function readCollections(
   opened: OpenedVersion,
   task: CollectionsTask,
@@ -164,15 +176,19 @@ export async function readCollections(
     Object.entries((state ?? {}) as IndexState).map(([name, one]) => [name, `${one?.by}`]),
   );
   const { index = [...kinds].find(([, by]) => !by.includes('group'))?.[0] ?? null } = selection;
-  const all = index === null || counted.length > 0 ? await allLines(opened) : null;
-  const lines = counted.length === 0 ? [] : (all ?? (await sampledLines(opened)));
+  const hasGroups = kinds.get(index ?? '')?.includes('group') ?? false;
+  const needsGroup = hasGroups && selection.group === undefined;
+  const isSurveyed = counted.length > 0 || needsGroup;
+  const all = index === null || isSurveyed ? await allLines(opened) : null;
+  const lines = isSurveyed ? (all ?? (await sampledLines(opened))) : [];
   const scale = opened.rowCount / Math.max(1, lines.length);
   const shared = {
     counts: counted.map((name) => scale * lines.filter(belongsTo(name)).length),
     sampled: lines.length < opened.rowCount ? lines.length : null,
     isMoving: former.some((one) => one !== null),
     index,
-    hasGroups: kinds.get(index ?? '')?.includes('group') ?? false,
+    hasGroups,
+    groups: needsGroup ? groupsIn(lines, collection, index!) : [],
   };
   if (index !== null) {
     const page = await indexedRows(opened, task, index, kinds.get(index) ?? 'id');

@@ -9,12 +9,13 @@ import { provedLanes, verifiedSplit } from '../../../node/client/split/job.ts';
 import { transitionSplit } from '../../../node/client/split/transition.ts';
 import { tableEndpoints } from '../../../node/client/tables/endpoints.ts';
 import { stateProofIn } from '../../../node/client/tables/read/many-rows.ts';
-import { provedRange } from '../../../node/client/tables/read/range.ts';
 import { openVersion, provedRow } from '../../../node/client/tables/read/read.ts';
+import { rangeByUserKeys } from '../../../node/client/tables/read/user-keys.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
-import { describeTable } from '../../../node/client/typed/bulk-calls.ts';
-import { networkAccess, openLatest } from '../../../node/client/typed/network.ts';
+import { openLatest } from '../../../node/client/typed/network.ts';
+import { outlineIn } from '../../../node/client/typed/outline.ts';
+import { readRows } from '../../../node/client/typed/reads.ts';
 import { confidenceSentences } from '../../../node/verifier/confidence.ts';
 import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
@@ -103,13 +104,21 @@ const tasks = {
     };
   },
   describe: async (table: string, access: NodeAccess) =>
-    checkedOutline(
-      await describeTable(await networkAccess(await sessionOf(access), unhex(table)!)),
-    ),
+    checkedOutline(await outlineIn(await openLatest(await sessionOf(access), unhex(table)!, {}))),
   collections: async (task: CollectionsTask & { readonly table: string }, access: NodeAccess) => {
     const opened = await openLatest(await sessionOf(access), unhex(task.table)!, {});
     const { version, rowCount: storedCount } = opened;
     return { version, storedCount, ...(await readCollections(opened, task)) };
+  },
+  presentKeys: async (
+    { table, keys }: { readonly table: string; readonly keys: readonly string[] },
+    access: NodeAccess,
+  ) => {
+    const values = await readRows(
+      await openLatest(await sessionOf(access), unhex(table)!, {}),
+      keys,
+    );
+    return keys.filter((_, at) => values[at] !== null);
   },
   calls: async ({ transitions, limit }: CallsName, access: NodeAccess) => {
     const { list, read } = await reportedCalls(
@@ -134,11 +143,12 @@ const tasks = {
     const read = await (at === undefined
       ? tables.get(table, key)
       : tables.getMany(table, [key], { at }));
-    const value = 'rows' in read ? read.rows[0]!.value : read.value;
+    const { key: storedKey, value } = 'rows' in read ? read.rows[0]! : read;
     const { version, proof, staleWarning } = read;
     // Finding an earlier version takes further proofs. That of the row is verified last.
     const links = trace.slice(trace.findLastIndex(({ name }) => name === 'trust'));
     return {
+      storedKey,
       value,
       version,
       proof,
@@ -159,7 +169,7 @@ const tasks = {
     return rowMessages(session, source, { table, key }, before);
   },
   range: async ({ table, prefix, ...options }: RangeName, access: NodeAccess) =>
-    provedRange(await sessionOf(access), unhex(table)!, prefix, options),
+    rangeByUserKeys(await sessionOf(access), unhex(table)!, prefix, options),
   statement: async ({ table, key, at }: RowName, access: NodeAccess) =>
     tableAccountOf(await sessionOf(access)).statement(table, key, { at }),
   version: async (

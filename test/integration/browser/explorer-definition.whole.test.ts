@@ -5,10 +5,13 @@ import type { Page, Route } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { createClient, devAccount, openTable, openTables } from '../../../node/client/index.ts';
 import { links } from '../../../pages/explorer/links.ts';
+import template from '../../../programs/templates/table/source/program.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { portableSuite } from '../../../protocol/crypto/signature.ts';
 import { auditTableProof } from '../../../protocol/receipt/table/audit.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
+import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import bank from '../../support/definition/bank.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
@@ -112,6 +115,8 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     await page.keyboard.press('Enter');
     await shows('Rows of accounts', /Verified.*\nama\s+north\s+4266\s+jonas.*customer-99\s/s);
     await page.getByLabel('Index').selectOption('byBranch');
+    await shows('Rows of accounts', /choose one of these:\s+north\s+south\s+west\s*$/);
+    await accessible('groups');
     await page.getByLabel('Group').fill('south');
     await page.keyboard.press('Enter');
     await shows('Rows of accounts', /\ncustomer-0\s+south.*20 rows/s);
@@ -120,7 +125,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     await shows('Rows of accounts', /\ncustomer-96\s+south\s+1056\s+5 rows/);
     await open(links.collection(address, { collection: 'notes', index: 'byText', group: markup }));
     await page.getByRole('link', { name: '["<img src=x>/%\\u{202e}",1]' }).click();
-    await shows('Value', /Verified.*text\s+<img/s);
+    await shows('Value', /Verified.*text\s+<img.*List the rows in notes:/s);
   });
 
   test('a call has a page with its proof, or else the receipt of its version', async () => {
@@ -193,6 +198,83 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     );
     await run('addInterest', '{"year":2029}', /Applied in version \d+\s*$/);
     await shows('Recent calls', /Verified.*addInterest.*2029/s);
+  });
+
+  test('the form has an example, forgets a result, and keeps its input', async () => {
+    const input = page.getByLabel('Input (JSON)');
+    await card('Run an operation').getByLabel('Operation').selectOption('pay');
+    expect(JSON.parse(await input.inputValue())).toEqual({ from: '', to: '', cents: 0 });
+    expect(await card('Run an operation').innerText()).not.toMatch(/Verified|Applied/);
+    await input.fill('{"from":"ama"}');
+    await page.getByRole('link', { name: 'All versions' }).click();
+    await input.waitFor({ state: 'detached' });
+    await page.goBack();
+    expect(await input.inputValue()).toBe('{"from":"ama"}');
+    expect(await card('Run an operation').getByLabel('Operation').inputValue()).toBe('pay');
+  });
+
+  const search = async (text: string): Promise<void> => {
+    await open('#/blocks');
+    await page.getByLabel('Search').fill(text);
+    await page.keyboard.press('Enter');
+  };
+  const hasTitle = (pattern: RegExp) =>
+    expect.poll(() => page.locator('.page-title').innerText(), slow).toMatch(pattern);
+
+  test('a row is found by the id that its user knows', async () => {
+    const node = createClient({ url: network.url });
+    const shop = await openTable(bank, { node, trust: 'dev', table: address });
+    const ids = ['INV/2027/1', '50% off', 'a%2Fb', 'José García', 'Иван', '\u0430ma'];
+    await shop.importAccounts(ids.map((id, cents) => ({ id, value: { branch: 'ids', cents } })));
+    await shop.$close();
+    await open(
+      links.collection(address, { collection: 'accounts', index: 'byBranch', group: 'ids' }),
+    );
+    await shows('Rows of accounts', /José García\s+ids.*Иван\s+ids.*\(\\u\{430\}ma\)/s);
+    await page.getByLabel('Key of a row').fill('accounts:INV/2027/1');
+    await page.keyboard.press('Enter');
+    await shows('Value', /Verified.*cents\s+0/s);
+    await hasTitle(/accounts:INV\/2027\/1$/);
+    await shows('History', /Verified.*cents/s);
+    await accessible('row');
+    expect(await card('Value').innerText()).not.toContain('List the rows');
+    await search('50% off');
+    await shows('Value', /Verified.*cents\s+1/s);
+    await search('accounts:a%2Fb');
+    await shows('Value', /Verified.*cents\s+2/s);
+    await open(links.row(address, 'accounts:INV/2027/2'));
+    await shows('Value', /Verified.*has no row with this key/s);
+  });
+
+  test('a search finds a collection, an account and a validator by their names', async () => {
+    await search('accounts');
+    await hasTitle(/Collection of.*accounts$/s);
+    const { seats } = await createClient({ url: network.url }).epoch();
+    for (const [text, key] of [
+      ['dev0', hex(devAccount(0).publicKey)],
+      ['validator 1', seats[1]!.key],
+    ] as const) {
+      await search(text);
+      await expect.poll(() => page.url(), slow).toContain(links.account(key));
+    }
+    await search('validator 9');
+    await shows('Results', /Nothing was found/);
+  });
+
+  test('the query of the template adds up 1,100 accounts', async () => {
+    const node = createClient({ url: network.url });
+    const folder = `${packageRoot}/programs/templates/table/source`;
+    const program = await buildDefinition('program.ts', { folder });
+    const { address: table } = await (await openTables({ node })).create('large', { program });
+    const large = await openTable(template, { node, trust: 'dev', table });
+    await large.setSettings({ percent: 1 });
+    const value = { branch: 'north', cents: 3 };
+    await large.importAccounts(Array.from({ length: 1_100 }, (_, at) => ({ id: `a${at}`, value })));
+    await large.$close();
+    await open(links.table(table));
+    await page.getByLabel('Input (JSON)').fill('{"branch":"north"}');
+    await page.getByRole('button', { name: 'Run', exact: true }).click();
+    await shows('Run an operation', /Verified.*"cents": 3300/s);
   });
 
   test('a reader who may not write gets only the queries', async () => {

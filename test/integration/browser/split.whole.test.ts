@@ -267,7 +267,7 @@ describe('with certificates', () => {
   inBrowser('the picture marks only a real certificate', async () => {
     const version = links.version(address, outvoting.number + 1);
     await open(version);
-    await shows(/Verified.*signed.*3\s+outvoted.*2\s+passed over/s);
+    await shows(/Verified.*signed.*3\s+outvoted.*2\s+passed over.*“Passed over” means/s);
     await expectAccessible(page, 'certified-split');
     await open(version, inventedVoter);
     await shows(/has not proved/);
