@@ -87,8 +87,8 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       fields: [],
       expect: 'caution',
       says: /not JSON in UTF-8/,
-      honest: { reader: { input: {} } },
-      chosen: { parameters: '\ufeff{"column":2,"digits":2}' },
+      honest: combining(eightByteProgram('sum')),
+      chosen: { parameters: '\ufeff{}' },
     },
     {
       name: 'the rows and their order',
