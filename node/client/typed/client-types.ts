@@ -73,9 +73,9 @@ type MethodsByKind<Input, Reply, Refusal> = {
 };
 
 /** The rows of an export have a key instead of an id. */
-type RowsOf<C extends CollectionDeclaration> =
-  | ImportInput<ImportedRow<SchemaInput<C['schema']>, IdOf<C>>>
-  | ImportInput<TableRow>;
+type RowsOf<C extends CollectionDeclaration> = ImportInput<
+  ImportedRow<SchemaInput<C['schema']>, IdOf<C>> | TableRow
+>;
 
 /** `Into` is the collection that the import names, if any. */
 type ImportMethod<Rows extends CollectionsOf<TableDefinition>, Into> = [Into] extends [never]

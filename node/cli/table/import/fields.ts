@@ -25,8 +25,9 @@ export function matchFields(
 ): boolean {
   let hasMatched = false;
   for (const [name, column] of columns) {
-    const [field, another] = [...fields].filter((one) => nameKey(one) === nameKey(column.field));
-    if (field === undefined || another !== undefined || field === column.field) continue;
+    const matches = [...fields].filter((one) => nameKey(one) === nameKey(column.field));
+    const field = matches[0]!;
+    if (matches.length !== 1 || field === column.field) continue;
     const [rival] = [...columns].find(([, other]) => other.field === field) ?? [];
     if (rival !== undefined)
       throw new TableError(

@@ -429,15 +429,15 @@ describe('an export from before a migration', () => {
   const data: DataDeclaration = {
     rows: { items: collection(Account, { byZip }) },
     migrations: [
-      { from: 'users', into: 'items', when: (row) => 'euros' in row },
-      { from: 'users', into: 'notes', when: (row) => 'text' in row },
+      { from: 'users', into: 'items', when: (row: object) => 'euros' in row },
+      { from: 'users', into: 'notes', when: (row: object) => 'text' in row },
       { from: 'drafts', into: null },
       { over: 'items', rename: { interestYear: 'paidYear', code: 'zip' } },
       { over: 'items', remove: ['fax'] },
       { over: 'items', fill: { level: () => 'old' } },
       {
         over: 'items',
-        when: (row) => 'euros' in row,
+        when: (row: object) => 'euros' in row,
         run: ({ euros, ...row }) => ({ ...row, cents: euros * 100 }),
       },
     ],
