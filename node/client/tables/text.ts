@@ -1,5 +1,4 @@
 /** Formats tables and their transitions for the command line and the explorer. */
-import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
@@ -105,21 +104,6 @@ export function endText(transition: TransitionView, isVerbose = false): string {
     Boolean,
   );
   return `failed with ${code}${place.join('')}${detail && `: ${detail}`}`;
-}
-
-/** @param provedCount - The number of existing rows that the proof is about. */
-export function otherRowsWarnings(
-  file: string,
-  proof: Uint8Array,
-  provedCount: number,
-  advice: string,
-): readonly string[] {
-  const count = otherRowCount(proof, provedCount);
-  return count === 0
-    ? []
-    : [
-        `${file} also contains ${howMany(count, 'other row')} of the table, in plain text. ${advice}`,
-      ];
 }
 
 /** Null unless the message is a signed request without effect. */

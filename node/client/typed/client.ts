@@ -24,7 +24,13 @@ import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
-import { namedTable, openSession, type TableAccount, tableAccountOf } from '../tables/tables.ts';
+import {
+  namedTable,
+  openSession,
+  publicAccountOf,
+  type TableAccount,
+  tableAccountOf,
+} from '../tables/tables.ts';
 import type { WriteDeadline } from '../tables/write/write-deadline.ts';
 import type { TrustOption } from '../trust-option.ts';
 import type { RecencyOptions, TableAccess } from './access.ts';
@@ -225,5 +231,5 @@ function closableAccount(session: TableSession, closed: AbortSignal): TableAccou
       if (!closed.aborted) throw error;
     }
   }
-  return { ...tableAccountOf(session), watch: (...given) => untilClosed(watch(...given)) };
+  return { ...publicAccountOf(session), watch: (...given) => untilClosed(watch(...given)) };
 }
