@@ -24,7 +24,6 @@ type PlainContext = {
 };
 type PlainTransact = (message: unknown, rows: PlainRows, context: PlainContext) => unknown;
 
-export type { DefinitionOutline } from './outline.ts';
 export type PlainProgram = { readonly transact: PlainTransact; readonly step: PlainStep };
 
 /** The parts of the runtime, `anwansi:requests` and `anwansi:crypto` that a definition needs. */

@@ -5,7 +5,7 @@ import { bytesType } from '../../node/api-schema/schemas.ts';
 import type { TableView } from '../../node/api-schema/table-views.ts';
 import { requestTo } from '../../node/client/http/json-request.ts';
 import { separator } from '../../node/definition/keys.ts';
-import type { DefinitionOutline } from '../../node/definition/program.ts';
+import type { DefinitionOutline } from '../../node/definition/outline.ts';
 import { type Loading, useLoad } from './load.tsx';
 import { transport } from './network.ts';
 import { perform } from './start-worker.ts';

@@ -1,6 +1,6 @@
 /** The last step of a deployment, which marks the indexes as complete and the moves as done. */
 import { indexStatePrefix } from '../../definition/keys.ts';
-import type { DefinitionOutline } from '../../definition/program.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
 import { readRefusal } from '../../definition/refusals.ts';
 import type { TableAccess } from '../typed/access.ts';
 import { applyToEach, buildIndexes } from '../typed/bulk-calls.ts';

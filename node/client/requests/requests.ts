@@ -21,9 +21,10 @@ import type { Client } from '../http/http.ts';
 import { anyAge } from '../http/proved.ts';
 import { checkOptions, networkFields } from '../options.ts';
 import { tableEndpoints } from '../tables/endpoints.ts';
-import { provedRange, type RangeOptions, type RowRange } from '../tables/read/range.ts';
+import type { RangeOptions, RowRange } from '../tables/read/range.ts';
 import { latestRow, namedTable, provedRow, type VerifiedRow } from '../tables/read/read.ts';
 import { type RowStatement, statementOfProof } from '../tables/read/statements.ts';
+import { rowByUserKey, unambiguousRange } from '../tables/read/user-keys.ts';
 import type { ReadSession } from '../tables/session.ts';
 import { type TrustOption, trustedGenesis, trustOf } from '../trust-option.ts';
 import { awaitOutcome, type OutcomeOptions, type RequestOutcome } from './outcome.ts';
@@ -125,6 +126,8 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
     return { scope: { table: hex(table), createdMs: creationOf(head) }, timeMs: blockTimeMs };
   };
   await current();
+  const rowOf = <Value>(key: string) =>
+    rowByUserKey(null, key, (stored) => latestRow<Value>(session, table, stored));
   return {
     address: hex(table),
     sign: async (signer, key, body, given = {}) => {
@@ -132,10 +135,10 @@ export async function openRequests(options: RequestsOptions): Promise<RequestTab
       return signWithLifetime(signer, { key, body, lifetimeMs: given.lifetimeMs }, current);
     },
     outcome: (request, given = {}) => awaitOutcome(session, table, request, given),
-    get: (key) => latestRow(session, table, key),
-    range: (prefix, given) => provedRange(session, table, prefix, given),
+    get: rowOf,
+    range: (prefix, given) => unambiguousRange(session, table, prefix, given),
     statement: async <Value>(key: string) => {
-      const { version, proof, blockTimeMs, staleWarning } = await latestRow(session, table, key);
+      const { version, proof, blockTimeMs, staleWarning } = await rowOf(key);
       const made = (await statementOfProof(session, table, version, proof)) as RowStatement<Value>;
       return { ...made, blockTimeMs, staleWarning };
     },

@@ -3,14 +3,15 @@
 import { unhex } from '../../../protocol/bytes.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import { sliceCount } from '../../definition/keys.ts';
-import type { DefinitionOutline, PreparedBulk } from '../../definition/program.ts';
+import type { DefinitionOutline } from '../../definition/outline.ts';
+import type { PreparedBulk } from '../../definition/program.ts';
 import { checkedValue, type TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { AppliedBatch } from '../tables/write/result.ts';
 import { batchName, type TicketKeeper } from '../tables/write/tickets.ts';
 import type { BulkCallOptions, SentBatch, TableAccess, TicketedOptions } from './access.ts';
 import { beforeWrite } from './calls.ts';
-import { outlineKey } from './outline.ts';
+import { outlineIn } from './outline.ts';
 import { askProgram } from './reads.ts';
 
 /** `batches` has the receipt and the cost of each batch, and is empty for a table in memory. */
@@ -58,8 +59,10 @@ export async function describeTable(
   access: TableAccess,
   options: BulkCallOptions = {},
 ): Promise<DefinitionOutline> {
-  const line = { key: outlineKey, message: null };
-  return (await askFirst<DefinitionOutline>(access, line, options)).value;
+  return beforeWrite(async () => {
+    checkFields('a bulk call', options, optionNames);
+    return outlineIn(await access.latest({ signal: options.signal }));
+  });
 }
 
 /** The batch cannot name its ticket, because its copy of the settings and its fuel can differ between attempts. */

@@ -2,7 +2,7 @@
 import type { TableView } from '../../../node/api-schema/table-views.ts';
 import { valueText } from '../../../node/base/text.ts';
 import { howMany } from '../../../node/client/tables/text.ts';
-import type { DefinitionOutline } from '../../../node/definition/program.ts';
+import type { DefinitionOutline } from '../../../node/definition/outline.ts';
 import { idRules } from '../../../node/definition/row-ids.ts';
 import { Card, Checked, Grid, nameText, Page, Pager, Verified } from '../components.tsx';
 import { useOutline } from '../definitions.ts';

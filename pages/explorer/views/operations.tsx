@@ -1,6 +1,6 @@
 /** The form that runs a definition's queries, and on a development network also its other operations. */
 import { useState } from 'preact/hooks';
-import type { DefinitionOutline } from '../../../node/definition/program.ts';
+import type { DefinitionOutline } from '../../../node/definition/outline.ts';
 import { tryOrNull } from '../../../protocol/errors.ts';
 import { devAccountCount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';

@@ -11,7 +11,7 @@ import {
 import { importRows } from '../../../node/client/typed/import/import.ts';
 import { networkAccess } from '../../../node/client/typed/network.ts';
 import { askProgram } from '../../../node/client/typed/reads.ts';
-import type { DefinitionOutline } from '../../../node/definition/program.ts';
+import type { DefinitionOutline } from '../../../node/definition/outline.ts';
 import type { OperationKind } from '../../../node/definition/types.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
 import { unhex } from '../../../protocol/bytes.ts';

@@ -113,7 +113,7 @@ def meant_prefix(outline: Outline | None, prefix: str) -> str:
     name, _, index = names.partition(".")
     check_collection(outline, name, index or None)
     if outline is not None and not index and not id_parts(outline, name):
-        reason = f"{prefix!r} is no range, because the ids of {name} have no parts: list an index"
+        reason = f"{prefix!r} is not a range: the ids of {name} have no parts, so list an index"
         raise TableError("TABLE_KEY_UNCLEAR", reason)
     is_stored = not text.endswith("/") or re.fullmatch(ESCAPED, text[:-1])
     return prefix if is_stored else f"{names}:{escaped(text[:-1])}/"

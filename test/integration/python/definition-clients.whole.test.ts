@@ -15,6 +15,7 @@ import { nativeKeys } from '../../../node/base/crypto.ts';
 import {
   createClient,
   devAccount,
+  openRequests,
   openTable,
   openTables,
   transact,
@@ -224,6 +225,13 @@ test.each(Object.entries(keyReaders))('%s takes keys as users know them', async 
   expect(group).not.toEqual([]);
   expect(await reader.keysIn(`notes.byTopic:${topics[0]}/`)).toEqual(group);
   await failsWith(reader.keysIn('notes:a/'), 'TABLE_KEY_UNCLEAR');
+});
+
+test('a reader without the program takes keys as users know them, or fails', async () => {
+  const { get, range } = await openRequests(at(site.url, site.notes.$address));
+  expect(await get('lines:["INV/1",7]')).toMatchObject({ value: 1 });
+  expect((await range('lines:INV/2/')).rows).toEqual([]);
+  await failsWith(range('lines:INV/1/'), 'TABLE_KEY_UNCLEAR');
 });
 
 test('a statement is about the stored key, and meets a requirement with the id', async () => {

@@ -15,7 +15,7 @@ import {
 } from '../../../definition/user-keys.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { anyAge } from '../../http/proved.ts';
-import type { TableSession } from '../session.ts';
+import type { ReadSession, TableSession } from '../session.ts';
 import { provedRange, type RangeOptions } from './range.ts';
 import { nullIfUnavailable } from './read.ts';
 
@@ -109,7 +109,7 @@ async function guessedKey(key: string, read: RowsReader<ReadRows>): Promise<stri
 
 /**
  * Returns the rows under their stored keys.
- * @param source - Null for a mirror, which does not have the program.
+ * @param source - Null for a reader that does not have the program, such as a mirror.
  * @throws TableError TABLE_KEY_UNCLEAR
  */
 export async function readByUserKeys<Read extends ReadRows>(
@@ -136,7 +136,7 @@ export async function readByUserKeys<Read extends ReadRows>(
 
 /** The same for a read of one row. */
 export async function rowByUserKey<Row extends { readonly value: unknown }>(
-  source: KeySource,
+  source: KeySource | null,
   given: string,
   read: (key: string) => Promise<Row>,
 ): Promise<Row & { key: string }> {
@@ -164,12 +164,30 @@ export async function rangeByUserKeys<Value>(
   if (!declares(outline, name) || (index !== undefined && !outline.indexes[name]?.includes(index)))
     throw unclear(prefix, "names no collection or index of the table's program");
   if (index === undefined && outline.idParts?.[name] === undefined)
-    throw unclear(prefix, `is no range, because the ids of ${name} have no parts: list an index`);
+    throw unclear(
+      prefix,
+      `is not a range, because the ids of ${name} have no parts: list an index`,
+    );
   const stored = storedPrefix(outline, prefix);
   // The page after the last one is empty too.
   if (first !== null && (stored === prefix || start !== prefix)) return first;
-  const [from, after] = [options?.from, options?.after].map(
-    (key) => key && storedKey(outline, key),
-  );
+  const from = options?.from && storedKey(outline, options.from);
+  const after = options?.after && storedKey(outline, options.after);
   return provedRange<Value>(session, table, stored, { ...options, from, after });
+}
+
+/** For a reader that does not have the program. It fails if only the escaped prefix has rows. */
+export async function unambiguousRange<Value>(
+  session: ReadSession,
+  table: Uint8Array,
+  prefix: string,
+  options?: RangeOptions,
+): ReturnType<typeof provedRange<Value>> {
+  const range = await provedRange<Value>(session, table, prefix, options);
+  const isNamed = /^[A-Za-z][A-Za-z\d.]*:/.test(prefix);
+  const stored = isNamed ? storedPrefix({ indexes: {} }, prefix) : prefix;
+  const isEmpty = range.rows.length === 0 && (options?.after ?? options?.from) == null;
+  if (!isEmpty || stored === prefix || !isStorable(stored)) return range;
+  if ((await provedRange(session, table, stored, { limit: 1 })).rows.length === 0) return range;
+  throw unclear(prefix, `has no rows, but its escaped form ${quoted(stored)} has`);
 }
