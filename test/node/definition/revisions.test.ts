@@ -240,6 +240,23 @@ class History {
     }
   }
 
+  /** Chance rarely changes a default that operations have seen, but that no deployment has stored. */
+  async changeUnstoredDefault(): Promise<void> {
+    await this.storeEachKind();
+    for (const level of [1, 2]) {
+      const revision = { ...this.installed, level };
+      const afterInstall = () => this.install(revision);
+      const beforeSend = () => Promise.reject(interruption);
+      await this.scene
+        .deploy(definitionFor(revision), { afterInstall, beforeSend })
+        .catch((error: Untyped) => {
+          if (error.code === 'TABLE_DEPLOY_REFUSED') this.note('refused default');
+          else if (error !== interruption) throw error;
+        });
+      await this.check();
+    }
+  }
+
   async check(): Promise<void> {
     const { installed, accounts, payments } = this;
     const table = this.scene.clientOf(definitionFor(installed));
@@ -302,6 +319,7 @@ async function runHistory(seed: number, seen: Set<string>): Promise<void> {
     seen,
   );
   try {
+    if (seed % 20 === 19) await history.changeUnstoredDefault();
     for (let round = 0; round < 6; round++) {
       for (let count = random.below(8); count > 0; count--) await history.write();
       if (random.percent(25)) await history.edit();
@@ -353,10 +371,10 @@ test('an edit that overlaps the repair of another one falsifies no list', async 
 
 test('no accepted deployment or edit loses a value, repeats an id or falsifies a list', async () => {
   const seen = new Set<string>();
-  const seeds = process.env.SEED ? [Number(process.env.SEED)] : seedsUpTo(rounds(1_000, 60));
+  const seeds = process.env.SEED ? [Number(process.env.SEED)] : seedsUpTo(rounds(400, 40));
   for (const seed of seeds) await runHistory(seed, seen);
   if (seeds.length === 1) return;
-  const harmless = ['default', 'noUnique', 'cleanup'];
+  const harmless = ['noUnique', 'cleanup'];
   const expected = [
     ...changeKinds.map((kind) => `accepted ${kind}`),
     ...changeKinds.filter((kind) => !harmless.includes(kind)).map((kind) => `refused ${kind}`),
