@@ -10,7 +10,7 @@ import { comparedBytesMax } from './agreement.ts';
 import type { QueryTables } from './choose-run.ts';
 import { arbitraryRowError } from './job.ts';
 import type { LoadedTable } from './load-tables.ts';
-import { followsOrTerms } from './planner/job-faults.ts';
+import { mistakeIn } from './planner/job-faults.ts';
 import { lowerQuery } from './planner/lower.ts';
 
 /** @param run - Returns the result of a query, or null if it takes too much fuel. @throws SqlError */
@@ -21,11 +21,8 @@ export async function checkArbitraryRows<Request extends QueryTables<LoadedTable
   const { query, tables, options } = request;
   const lowered = lowerQuery(query, tables, options, request);
   const { arbitrary } = lowered;
-  if (query.settings.dialect === undefined && followsOrTerms(lowered))
-    throw arbitraryRowError(
-      'a filter with OR changes the order of the rows that a function without ORDER BY takes',
-      'Give the function an ORDER BY, or write the filter with IN',
-    );
+  const mistake = mistakeIn(lowered, query.settings);
+  if (mistake !== null) throw new SqlError('SQL_UNSUPPORTED', mistake);
   if (arbitrary === undefined) return;
   if (tables.reduce((sum, { bytes }) => sum + bytes, 0) > comparedBytesMax)
     throw arbitraryRowError(arbitrary, 'The tables are too large to check that those rows agree');

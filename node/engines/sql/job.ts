@@ -44,6 +44,7 @@ import {
   type SqlVersions,
 } from './features.ts';
 import { withTables } from './linked-tables.ts';
+import { sqliteAdvice } from './planner/job-faults.ts';
 import type { SqlQuery } from './planner/parse.ts';
 import { checkNames, planQuery, type SqlPlan } from './planner/plan.ts';
 import type { LinkedTable, SqlTable } from './table.ts';
@@ -149,8 +150,7 @@ export function tooLargeForOneJob(reason: string, obstacle: string | undefined):
 
 /** @param advice - From `LoweredQuery.arbitrary`. */
 export function arbitraryRowError(advice: string, finding: string): SqlError {
-  const option = 'To accept SQLite’s choice, add --dialect sqlite';
-  return new SqlError('SQL_ARBITRARY_ROW', `${advice}. ${finding}. ${option}`);
+  return new SqlError('SQL_ARBITRARY_ROW', `${advice}. ${finding}. ${sqliteAdvice}`);
 }
 
 /** Refuses the problems that the client otherwise avoids with stages or a trial run. */

@@ -262,8 +262,9 @@ describe.runIf(isLong)('stages', () => {
         'SQL_FAILED',
         expect.stringContaining('malformed JSON'),
       ]);
+      // The receipt of a failed stage can contain rows.
       const { stopped, receipt } = error.detail;
-      expect([stopped.jobs.length, receipt !== undefined]).toEqual([paid, paid === 1]);
+      expect([stopped.jobs.length, receipt]).toEqual([paid, undefined]);
     }
   });
 

@@ -484,6 +484,8 @@ describe.runIf(isLong)('a query in stages', () => {
     const single = await fail(`select count(*) from 'notes.csv' o ${filter}`, '--unchecked');
     const staged = await fail(
       `select count(*) from 'notes.csv' o join 'left.csv' using (id) ${filter}`,
+      '--accept',
+      'disclosure',
     );
     // A stage measures no combine, and here none of its samples failed.
     Object.assign(single.data.fuel.measured, { failed: [], combine: null });

@@ -36,11 +36,10 @@ export async function arrangeQuery(
   const { sources, shrink } = opened;
   const fileBytes = inputs[0]!.files.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
   const mayNeedStages = inputs.length > 1 || fileBytes > itemBytesMax;
+  const mayDisclose = opened.accept?.includes('disclosure') ?? false;
   // A small table may fit into one item, which reveals nothing. Otherwise its files are read again.
   const triesOneItem =
-    !mayNeedStages &&
-    inputs[0]!.files.every(({ bytes }) => bytes !== null) &&
-    !opened.accept?.includes('disclosure');
+    !mayNeedStages && inputs[0]!.files.every(({ bytes }) => bytes !== null) && !mayDisclose;
   if (obstacle !== null && !triesOneItem)
     return { kind: 'job', changes: await linkedWork(opened, obstacle, signal) };
   const startedAt = Date.now();
@@ -71,7 +70,13 @@ export async function arrangeQuery(
       kind: 'note',
       text: `${option('subtasks')} has no effect: in stages, each item is a subtask`,
     });
-  const query = { staged: warned(run), tables, shrink, prepareMs: Date.now() - startedAt };
+  const query = {
+    staged: warned(run),
+    tables,
+    shrink,
+    mayDisclose,
+    prepareMs: Date.now() - startedAt,
+  };
   const { runOnNetwork } = await import('./network-stages.ts');
   return { kind: 'stages', run: () => runOnNetwork(query, plan, session) };
 }

@@ -27,6 +27,8 @@ export type NetworkQuery = {
   /** The time that reading the tables took. */
   readonly prepareMs: number;
   readonly shrink?: number | undefined;
+  /** Whether the user accepts a receipt that reveals more than the result. */
+  readonly mayDisclose: boolean;
 };
 
 /** Bounds the memory of uploads, and the tokens that are held in escrow together. */
@@ -119,8 +121,10 @@ export async function runOnNetwork(
     const failed = ended.findLast(
       (job) => job.audited!.audit.failure !== null && !shared.retried.has(job),
     );
-    if (failed !== undefined) session.emit({ kind: 'warning', text: failedDisclosure });
-    throw withPayment(error, failed, ended, submitted);
+    if (failed !== undefined)
+      session.emit({ kind: 'warning', text: failedDisclosure(failed, query.mayDisclose) });
+    const receipt = query.mayDisclose ? failed?.audited?.receipt : undefined;
+    throw withPayment(error, { failed, receipt }, ended, submitted);
   } finally {
     await Promise.all([scratch.close(), session.files.remove(shared.sandbox.programPath)]);
   }
@@ -180,13 +184,16 @@ function stageEvents(number: number, label: string, emit: Emit, submitted: Uint8
   };
 }
 
-const failedDisclosure =
-  'a stage failed, so its receipt reveals more than the result: it may contain intermediate rows';
+function failedDisclosure({ prepared }: EndedJob, isKept: boolean): string {
+  const text =
+    'a stage failed, so its receipt reveals more than the result: it may contain intermediate rows';
+  return isKept ? text : `${text}. To save it anyway: anwansi job receipt ${hex(prepared.id)}`;
+}
 
-/** Adds to an error what was paid for, and the receipt of the job that failed, if there is one. */
+/** Adds to an error what was paid for, and the job that failed, if there is one. */
 function withPayment(
   error: JobError | SqlError,
-  failed: EndedJob | undefined,
+  { failed, receipt }: { failed: EndedJob | undefined; receipt: Uint8Array | undefined },
   paid: readonly EndedJob[],
   submitted: readonly Uint8Array[],
 ): JobError {
@@ -200,7 +207,7 @@ function withPayment(
     ...error.detail,
     message: error.message,
     ...(job && { job: hex(job) }),
-    ...(failed && { receipt: failed.audited!.receipt }),
+    ...(receipt && { receipt }),
     stopped,
   };
   const last = failed ?? paid.at(-1);

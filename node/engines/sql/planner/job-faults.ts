@@ -1,12 +1,15 @@
 /** Finds the queries for which the released engine has a known fault. */
 import type { AstNode, Expr, Select } from 'sqlite3-parser';
 import { plannerFeatures } from '../features.ts';
+import type { QuerySettings } from '../settings.ts';
 import { functionName } from './allowed-functions.ts';
 import { identitiesOf } from './identities.ts';
 import type { LoweredQuery } from './lower.ts';
 import { positionOf } from './names.ts';
 import { orderDependent } from './stages/groups.ts';
 import { bare, findNode, isCall, operandsOf } from './syntax.ts';
+
+export const sqliteAdvice = 'To accept SQLite’s answer, add --dialect sqlite';
 
 /** What would go wrong in a single job but not in stages, and how to avoid it; null if nothing. */
 export function singleJobFault(query: LoweredQuery, isSplit: boolean): string | null {
@@ -29,8 +32,17 @@ export function singleJobFault(query: LoweredQuery, isSplit: boolean): string | 
     : null;
 }
 
+/** Why the result is likely to be wrong in any plan; null if it is not, or if the user has named a dialect. */
+export function mistakeIn(query: LoweredQuery, { dialect }: QuerySettings): string | null {
+  if (dialect !== undefined || !plannerFeatures(query.versions).corrections) return null;
+  const mistake = followsOrTerms(query)
+    ? 'a filter with OR changes the order of the rows that a function without ORDER BY takes; add ORDER BY, or write the filter with IN'
+    : query.warnings[0];
+  return mistake === undefined ? null : `${mistake}. ${sqliteAdvice}`;
+}
+
 /** Whether a function takes its rows in the order of the terms of an OR, which stages do not prevent. */
-export function followsOrTerms({ select, names }: LoweredQuery): boolean {
+function followsOrTerms({ select, names }: LoweredQuery): boolean {
   const isLookup = (given: Expr): boolean => {
     const node = bare(given);
     if (node.type !== 'BinaryExpr') return false;

@@ -28,7 +28,7 @@ import { currentVersions, plannerFeatures, type SqlVersions } from '../features.
 import { byName } from '../linked-tables.ts';
 import type { SqlTable } from '../table.ts';
 import type { QueryReading, UsedColumn } from '../table-reader.ts';
-import { singleJobFault } from './job-faults.ts';
+import { mistakeIn, singleJobFault } from './job-faults.ts';
 import { type LoweredQuery, lowerQuery, outlineQuery } from './lower.ts';
 import type { SqlNames } from './names.ts';
 import { wholeSteps, writeParameters } from './parameters.ts';
@@ -45,7 +45,7 @@ export type SqlPlan = {
   readonly disclosure: string | null;
   /** Whether that is more than the query's own result for each part of the input. */
   readonly disclosesRows: boolean;
-  /** Why the result may be wrong, if only stages would compute it correctly. */
+  /** Why the result of this job may be wrong; null if no reason is known. */
   readonly fault: string | null;
   readonly arbitrary: LoweredQuery['arbitrary'];
   /** A human-readable description of the steps. */
@@ -122,7 +122,7 @@ export function planQuery(query: SqlQuery, settings: SqlPlanSettings): SqlPlan {
     whyWhole,
     disclosure: hidden.join(', and ') || null,
     disclosesRows: hidden.some((one) => one !== partialSums && one !== partialExtremes),
-    fault: singleJobFault(lowered, typeof split !== 'string'),
+    fault: singleJobFault(lowered, typeof split !== 'string') ?? mistakeIn(lowered, query.settings),
     arbitrary: lowered.arbitrary,
     explanation: told,
     uses,

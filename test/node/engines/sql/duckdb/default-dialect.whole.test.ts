@@ -107,7 +107,6 @@ test.each([
   ['select city, count(*) from t', true],
   ['select (select id from t)', true],
   ['select id, (select b.city from t b where b.zip = a.zip) from t a', true],
-  ['select group_concat(id) from t where id = 3 or id = 1', true],
   ['select group_concat(id order by id) from t where id = 3 or id = 1', false],
   ['select group_concat(id) from t where id > 2 or id = 1', false],
   ['select id, city, day, count(*) from t group by id', false],
@@ -122,6 +121,14 @@ test.each([
   expect(code).toBe(isRefused ? 'SQL_ARBITRARY_ROW' : undefined);
   await checkRows(await load(query, { dialect: 'sqlite' }));
 });
+
+test.each(['select group_concat(id) from t where id = 3 or id = 1', "select sum('id') from t"])(
+  '%s is refused unless its dialect is named',
+  async (query) => {
+    await expect(checkRows(await load(query))).rejects.toThrow('add --dialect sqlite');
+    await checkRows(await load(query, { dialect: 'sqlite' }));
+  },
+);
 
 test.each([
   ['select value, s from k, json_each(k.tags) group by value, s having value = s', []],
