@@ -5,8 +5,9 @@ import { hex } from '../../../protocol/bytes.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
 import type { ManyRows } from '../../client/tables/read/many-rows.ts';
+import { checkNoOtherRows } from '../../client/tables/read/other-rows.ts';
 import { readByUserKeys } from '../../client/tables/read/user-keys.ts';
-import { howMany, otherRowsWarnings, versionText } from '../../client/tables/text.ts';
+import { howMany, versionText } from '../../client/tables/text.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
 import { keysOf } from '../account/keys.ts';
 import {
@@ -19,7 +20,7 @@ import { latestList, maxAge } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { streamToTarget } from '../frame/files.ts';
-import { proofOption, saveProof } from '../frame/proof-file.ts';
+import { otherRowsOption, proofOption, saveProof } from '../frame/proof-file.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { outputOptions } from '../job/sql-output.ts';
 import { archivedVersion, parseAt, versionOptions } from './archive.ts';
@@ -74,6 +75,7 @@ const get = defineCommand({
     ...rangeOptions,
     ...showOptions,
     proof: proofOption,
+    allowOtherRows: otherRowsOption,
     statement: {
       ...proofOption,
       describe: 'Output file for a statement, which shows only this row. Validators sign it.',
@@ -97,15 +99,11 @@ const get = defineCommand({
       { proof, ...row }: ProvedRow,
       statement?: Uint8Array,
     ): Promise<void> => {
+      if (values.proof !== undefined && !values.allowOtherRows)
+        checkNoOtherRows(proof, Number(row.value !== null));
       const { shown, json } = await show(address, row);
       if (statement !== undefined) await saveProof(values.statement!, statement, output);
-      if (values.proof !== undefined) {
-        await saveProof(values.proof, proof, output);
-        const advice = 'To pass on only this row, use --statement.';
-        otherRowsWarnings(values.proof, proof, Number(row.value !== null), advice).forEach(
-          output.warn,
-        );
-      }
+      if (values.proof !== undefined) await saveProof(values.proof, proof, output);
       printResult(context, { ...row, ...json }, [JSON.stringify(shown)]);
     };
     checkedKey(key, null);

@@ -95,7 +95,7 @@ function leaks(bytes: Uint8Array): boolean {
   });
 }
 
-test('a file that users pass on has no other rows, unless its command warns', async () => {
+test('a file that users pass on has no other rows, unless an option accepts them', async () => {
   const steps: [line: string, files: Record<string, boolean>][] = [
     ['table get bank ama --statement a.statement', { 'a.statement': false }],
     ['table get bank nobody --at 1 --statement b.statement', { 'b.statement': false }],
@@ -121,12 +121,14 @@ test('a file that users pass on has no other rows, unless its command warns', as
     ],
   ];
   for (const [line, files] of steps) {
-    const { err } = await command(line);
+    const showsRows = Object.values(files).includes(true);
+    if (showsRows) {
+      expect((await command(line, 2)).err).toMatch(/TABLE_OTHER_ROWS .* \d{3} other rows/);
+      for (const file of Object.keys(files)) expect(() => read(file)).toThrow('ENOENT');
+    }
+    await command(showsRows ? `${line} --allow-other-rows` : line);
     for (const [file, hasRows] of Object.entries(files))
       expect(leaks(read(file)), file).toBe(hasRows);
-    expect(/also contains \d{3} other rows/.test(err), line).toBe(
-      Object.values(files).includes(true),
-    );
   }
   expect(leaks(unhex(`00${marks[3]}`)!), 'the search finds a hash').toBe(true);
   expect((await command('verify sum.receipt --table sum.receipt.table --trust dev')).out).toContain(
@@ -137,7 +139,7 @@ test('a file that users pass on has no other rows, unless its command warns', as
 test("attest checks a proof with the user's trust file", async () => {
   await writeOtherTrust(directory, network.url);
   for (const line of [
-    'a.proof --fields cents --abi string,uint64',
+    'a.proof --fields cents --abi string,uint64 --allow-other-rows',
     'a.attestation --row key=ama',
   ]) {
     await command(`attest ${line} --trust dev`);

@@ -371,7 +371,7 @@ describe.each(isLong ? [2, 1] : [2])('one history in format %i', (format) => {
     )) as [{ time: string }];
     const at = (ms: number) =>
       command(
-        `get bank a --mirror bank.db --trust dev --at ${new Date(ms).toISOString()} --proof a.proof --json`,
+        `get bank a --mirror bank.db --trust dev --at ${new Date(ms).toISOString()} --proof a.proof --allow-other-rows --json`,
       );
     expect((await at(Date.parse(time) - 1)).document.data.version).toBe(2);
     expect((await at(Date.parse(time) + 1)).document.data).toMatchObject({
