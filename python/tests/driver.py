@@ -30,6 +30,9 @@ def run(call: dict[str, Any]) -> Any:
     table = tables.get(call.get("handle")) or Client(**call["client"]).table(call["table"])
     if "handle" in call:
         table = tables.setdefault(call["handle"], table)
+    if call["method"] == "get":
+        # The answer includes the proof, also for a table of format 1.
+        call["arguments"].setdefault("allow_other_rows", True)
     if call["method"] == "follow":
         events = islice(table.follow(**call["arguments"]), call["count"])
         return [dataclasses.asdict(event) for event in events]

@@ -45,8 +45,10 @@ async function isWrittenSince(files: readonly string[], timeMs: number): Promise
 
 /** A text that changes when a TypeScript file is added or removed. */
 async function listing(cwd: string): Promise<string> {
-  const names = glob('**/*.{ts,tsx,mts,cts}', { cwd, exclude: ['**/node_modules'] });
-  return (await Array.fromAsync(names).catch(() => [])).sort().join();
+  const names: string[] = [];
+  for await (const name of glob('**/*.{ts,tsx,mts,cts}', { cwd, exclude: ['**/node_modules'] }))
+    names.push(name);
+  return names.sort().join();
 }
 
 /** Prints the errors of each check, and that there are none only if the previous check had some. */

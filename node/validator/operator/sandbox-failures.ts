@@ -1,6 +1,5 @@
 /** Logs and counts the sandboxes of a node or a worker that die or are stuck. */
 import type { SandboxFailure } from '../../sandbox/executor/process.ts';
-import type { Log } from './log.ts';
 
 export type SandboxFailures = {
   readonly counts: Readonly<Record<SandboxFailure['kind'], number>>;
@@ -12,7 +11,9 @@ const messages = {
   stuck: 'a sandbox is stuck, so its job may miss its deadline',
 } as const;
 
-export function sandboxFailures(log: Pick<Log, 'warn'>): SandboxFailures {
+export function sandboxFailures(log: {
+  readonly warn: (facts: object, message: string) => void;
+}): SandboxFailures {
   const counts = { died: 0, stuck: 0 };
   return {
     counts,

@@ -98,8 +98,8 @@ class Reader:
             self.programs[cid] = fetch_installed(self.node, self.table, cid)
         return self.programs[cid]
 
-    def row(self, key: str) -> tuple[Any, Entry]:
-        """The row's value or None, and the head with the row's proof."""
+    def row(self, key: str) -> tuple[Any, Entry, int]:
+        """The row's value or None, the head with its proof, and how many other rows that has."""
         path = f"row?proof=true&key={quote(key, safe='')}"
 
         def attempt(node: Node) -> Entry:
@@ -111,7 +111,9 @@ class Reader:
 
         found = self._latest(attempt, self.current())
         [(_, value)] = found.value.rows
-        return json.loads(value or "null"), replace(found, value=found.value.entry)
+        about = found.value.about
+        other_count = about.page.rows - (value is not None) if about.kind == "row" else 0
+        return json.loads(value or "null"), replace(found, value=found.value.entry), other_count
 
     def entry(self, key: bytes, lag_of: Lag | None = None) -> Entry:
         return self._latest(lambda node: self._entry_from(node, key), lag_of)

@@ -46,7 +46,7 @@ class Read:
     version: int
     block_time_ms: int
     stale_warning: str | None
-    proof: bytes = field(repr=False)
+    proof: bytes = field(repr=False, compare=False)
 
 
 @dataclass(frozen=True)
@@ -54,6 +54,16 @@ class Row(Read):
     """`value` is None if there is no such row."""
 
     value: Any
+
+
+class _GuardedRow(Row):
+    """A row whose proof must not be passed on unnoticed."""
+
+    def __getattribute__(self, name: str) -> Any:
+        if name == "proof":
+            text = "the proof also contains other rows of the table, in plain text"
+            raise TableError("TABLE_OTHER_ROWS", f"{text}; accept that with `allow_other_rows`")
+        return super().__getattribute__(name)
 
 
 @dataclass(frozen=True)
@@ -143,16 +153,21 @@ class Table:
         self._programs: dict[bytes, tuple[str, ...]] = {}
         self._has_definition = False
 
-    def get(self, key: str) -> Row:
-        """The key of a definition's row is `COLLECTION:ID`, with the id as you know it."""
+    def get(self, key: str, *, allow_other_rows: bool = False) -> Row:
+        """The key of a definition's row is `COLLECTION:ID`, with the id as you know it.
+
+        In table format 1, the `proof` has other rows, and using it needs `allow_other_rows`.
+        """
         read = self._reader.row
-        value, head = read(checked_key(key))
+        value, head, other_count = read(checked_key(key))
         if value is None and re.match(f"{NAME}:.", key, re.S):
             installed = self._reader.installed(head)
             if installed.is_definition:
                 stored = meant_key(installed.outline, key, lambda one: read(one)[0] is not None)
-                value, head = (value, head) if stored == key else read(checked_key(stored))
-        return Row(value, **self._read_fields(head))
+                if stored != key:
+                    value, head, other_count = read(checked_key(stored))
+        kind = Row if other_count == 0 or allow_other_rows else _GuardedRow
+        return kind(value, **self._read_fields(head))
 
     def range(
         self,

@@ -415,6 +415,9 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     const address = hex(tables.address('bank'));
     await failsWith(call(address, 'range', { prefix: 'a/' }), 'TABLE_NO_SEPARATOR');
     await failsWith(call('unknown', 'get', { key: 'a' }), 'TABLE_UNKNOWN');
+    const guarded = { key: 'rich', allow_other_rows: false };
+    await failsWith(call('bank', 'get', guarded), 'TABLE_OTHER_ROWS');
+    expect(await call('wide', 'get', guarded)).toHaveProperty('proof');
   });
 
   test('fills an order in format 2, which the library can repeat', async () => {
