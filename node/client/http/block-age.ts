@@ -63,14 +63,19 @@ export function blockAge(
   const elapsedMs = elapsedAgeMs(last, timeMs);
   const offMs = Date.now() - timeMs;
   const isDefault = maxAgeMs === undefined;
-  const slackMs = !isDefault || 'code' in node ? 0 : clockSlackMs;
-  const clockMs = isDefault && node.kind === 'slow-chain' ? 0 : offMs - slackMs;
+  const clockMs = isDefault ? forgivenMs(offMs, node) : offMs;
   const limitMs = maxAgeMs ?? stallMs;
   const isStalled = isDefault && node.kind === 'stalled';
   const leftMs = isStalled ? 0 : limitMs - Math.max(elapsedMs, clockMs);
   const isByClock = elapsedMs < limitMs && clockMs >= limitMs;
-  const old = `serves a block that is ${spanText(isByClock ? offMs : elapsedMs)} old`;
+  const old = `serves a block that is ${spanText(Math.max(elapsedMs, isByClock ? offMs : 0))} old`;
   return { limitMs, leftMs, reason: old + causeText(node, isByClock) };
+}
+
+/** The default clock age. Only a clock that agrees with the block can overrule a node that doubts itself. */
+function forgivenMs(offMs: number, node: NodeState): number {
+  if ('code' in node) return Math.abs(offMs);
+  return node.kind === 'slow-chain' ? 0 : offMs - clockSlackMs;
 }
 
 function causeText(node: NodeState, isByClock: boolean): string {

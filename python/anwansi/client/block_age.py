@@ -51,7 +51,7 @@ class BlockAges:
         limit_ms, clock_ms = max_age_ms, off_ms
         if limit_ms is None:
             limit_ms = 0 if sync == "stalled" else STALE_MS
-            clock_ms -= 0 if is_doubted else CLOCK_SLACK_MS
+            clock_ms = abs(off_ms) if is_doubted else off_ms - CLOCK_SLACK_MS
             may_lag = sync == "synced" and status.get("rules") in range(TIME_JUMP_RULES)
             clock_ms = 0 if may_lag and self._is_development else clock_ms
         if max(elapsed_ms, clock_ms) < limit_ms:
