@@ -499,7 +499,7 @@ describe.runIf(isLong)('a query in stages', () => {
       '--json',
     ]);
     expect(verified.document.data).toMatchObject({
-      verdict: 'verified',
+      verdict: 'failure-proved',
       failure: staged.data.failure,
     });
 

@@ -188,7 +188,7 @@ test('a query that fails gives the message of SQLite, before or after payment', 
   expect(late).toMatchObject({ ...expected, isSent: true });
   expect(late.error).toBeInstanceOf(JobError);
   const { receipt } = (late.error as JobError).detail;
-  expect((await verify(receipt!, { trust: 'dev' })).verdict).toBe('verified');
+  expect((await verify(receipt!, { trust: 'dev' })).verdict).toBe('failure-proved');
 });
 
 test('the valid receipt of another job is not taken for the result', slow, async () => {
