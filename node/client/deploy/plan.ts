@@ -98,7 +98,8 @@ function outlineSteps(before: DefinitionOutline, after: DefinitionOutline): stri
   const steps = Object.entries(declarationsOf(after)).flatMap(([kind, next]) => {
     const old = declared[kind];
     if (old === undefined || next === undefined) return [];
-    const [oldNames, names] = [Object.keys(old), Object.keys(next)];
+    const oldNames = Object.keys(old);
+    const names = Object.keys(next);
     const changes = names
       .filter((name) => oldNames.includes(name) && old[name] !== next[name])
       .map((name) => `change the ${kind} ${name} from ${old[name]} to ${next[name]}`);
@@ -148,7 +149,8 @@ function idDangers(before: DefinitionOutline, after: DefinitionOutline, survey: 
 function replacedField(old: ValueShape, next: ValueShape | undefined): string[] | null {
   if (old.type === 'array' && next?.type === 'array') return replacedField(old.item, next.item);
   if (old.type === 'object' && next?.type === 'object') {
-    const [oldNames, names] = [Object.keys(old.fields), Object.keys(next.fields)];
+    const oldNames = Object.keys(old.fields);
+    const names = Object.keys(next.fields);
     const [lost] = lacking(oldNames, names);
     const added = lacking(names, oldNames).map((name) => next.fields[name]!);
     // An old input that lacks a required field is refused.

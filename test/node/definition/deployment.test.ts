@@ -610,7 +610,7 @@ test('a finished move takes one key of a call, and a pending one a key for each 
   const scene = await filled();
   const table = await scene.install(moved);
   const ids = Array.from({ length: 1_023 }, (_, at) => `${at}`);
-  await expect(table.read(['customers', 'getMany', ids])).rejects.toThrow('1024 keys');
+  await expect(table.write(['customers', 'getMany', ids])).rejects.toThrow('1024 keys');
   await scene.deploy(moved);
-  expect((await table.read(['customers', 'getMany', ids])).value).toHaveLength(ids.length);
+  expect(await table.write(['customers', 'getMany', ids])).toHaveLength(ids.length);
 });
