@@ -12,6 +12,7 @@ const connectMsMax = 10_000;
 const unreadBytesMax = 64 * 1024 * 1024;
 const unsentBytesMax = 1024 * 1024;
 
+/** The options of {@link webSocket}. */
 export type WebSocketOptions = {
   /** Allows a token in a `ws:` URL of another computer. Use it only on a private network. */
   readonly allowHttpToken?: boolean | undefined;
