@@ -28,7 +28,7 @@ const ownOptionCountMax = 15;
 const sharedOptions = ['json', 'quiet', 'verbose'];
 /** Left out of the short help of a command that has too many options. A prefix names one command. */
 const advancedOptions = new Set(
-  `abi adversary bom budget bulk comment confirm data-dir date-format decimal decompress delimiter detach env escape expect-workers
+  `abi accept adversary bom budget bulk comment confirm data-dir date-format decimal decompress delimiter detach env escape expect-workers
   fault faulty fee-max first-sent fuel fuel-combine fuel-fold fuel-render head header-line key-file memory name nodes null ok-status quote
   next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time timeout token-file unchecked upload
   apply:entry apply:group-key apply:in-pieces apply:opening apply:private apply:try-program apply:variant
