@@ -119,7 +119,7 @@ test('each flag of `table apply` that could change a payment is an option or is 
   expect(flags.length).toBeGreaterThan(ignored.length);
   // These name the command's own files, say how to read them, or need `private`.
   expect(ignored.join(' ')).toBe(
-    'token-file data-dir trust key text type header-line decimal date-format null delimiter quote escape comment sheet variant opening receipt refusals',
+    'token-file data-dir trust key text type header-line decimal date-format null delimiter quote escape comment sheet accept variant opening receipt refusals',
   );
 });
 
