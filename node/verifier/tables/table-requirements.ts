@@ -99,12 +99,10 @@ const isUserKey = (key: string): boolean =>
 export function checkRowKey(report: VerifyReport, wanted: string): CheckOutcome<true> {
   const { rows = [], mayBeDefinition = false } = provedTable(report) ?? {};
   const keys = rows.map(({ key }) => key);
-  const stored =
-    mayBeDefinition && isUserKey(wanted)
-      ? wanted.replaceAll('%', '%25').replaceAll('/', '%2F')
-      : wanted;
+  const hasTwoMeanings = mayBeDefinition && isUserKey(wanted);
+  const stored = hasTwoMeanings ? wanted.replaceAll('%', '%25').replaceAll('/', '%2F') : wanted;
   const found = rows.filter(({ key }) => key === wanted || key === stored);
-  const row = found.find(({ value }) => value !== null) ?? (stored === wanted ? found[0] : null);
+  const row = found.find(({ value }) => value !== null) ?? (hasTwoMeanings ? null : found[0]);
   if (row) return holds(`the file is about the key ${exact(row.key)}`, true);
   if (found.length > 0)
     return cannotTell(
