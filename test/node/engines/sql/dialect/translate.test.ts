@@ -168,8 +168,7 @@ test.each([
   ['g, (select count(*) + t.n from t as u) from t', 0],
   ['g, sum(sum(x)) over (order by g) from t group by g', 0],
   ['count(*) filter (where n > 1), median(x) from t', 0],
-])('select %s has %i warnings about an ungrouped column', (query, count) => {
-  expect(
-    lowered(`select ${query}`).warnings.filter((one) => one.includes('GROUP BY')),
-  ).toHaveLength(count);
+])('select %s has %i findings of an ungrouped column', (query, count) => {
+  const { arbitrary = '' } = lowered(`select ${query}`);
+  expect(Number(arbitrary.includes('GROUP BY'))).toBe(count);
 });
