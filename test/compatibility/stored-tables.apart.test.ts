@@ -117,7 +117,8 @@ describe('the closed network of release-0.4', () => {
     const account = `--api ${apis[0]} --key-file closed/jobs.key --trust closed/trust.json`;
     const bank = (line: string, token: string) =>
       run(`table ${line} ${account} --token-file closed/${token}.token`);
-    expect(await bank('apply bank day.jsonl', 'analysts')).toMatchObject({ version: 2 });
+    const applied = await bank('apply bank day.jsonl --refusals refused.jsonl', 'analysts');
+    expect(applied).toMatchObject({ version: 2 });
     expect(await bank('get bank acct-2', 'readers')).toMatchObject({ value: { cents: 2_500 } });
 
     const statusOf = async (

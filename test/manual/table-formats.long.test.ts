@@ -60,7 +60,7 @@ test.skipIf(chromiumPath === null)(
       };
       await shows(links.table(address), /Format\s+1\s.*It would convert the table.*Budget/s);
       await terminal.run('anwansi table convert dev0/joint --account dev1');
-      await terminal.run('anwansi table apply joint transfers.jsonl');
+      await terminal.run('anwansi table apply joint transfers.jsonl --refusals refused.jsonl');
       await shows(links.version(address, 2), /conversion to format 2.*No row changed/s);
       await shows(links.version(address, 3), /Messages.*Changed rows.*acct-0002/s);
       await shows(links.table(address), /acct-0009.*Format\s+2\s.*conversion to format 2/s);

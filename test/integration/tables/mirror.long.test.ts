@@ -101,7 +101,7 @@ describe.skipIf(lacksPostgres)('on a closed network', () => {
     for (const file of ['accounts.csv', 'transfers.jsonl'])
       cpSync(join(packageRoot, 'programs/tables/bank', file), path(file));
     await cli('a', `table create bank --from accounts.csv --key id ${key}`);
-    await cli('a', `table apply bank transfers.jsonl ${key}`);
+    await cli('a', `table apply bank transfers.jsonl --refusals refused.jsonl ${key}`);
     await cli('a', `table mirror bank ${postgres.url} --since 1 --once ${key}`);
     const wrong = await cli('a', `table mirror bank ${postgres.url.replace('@', 'x@')} ${key}`, 2);
     expect(wrong.err).toMatch(/^(?!.*s3cret).*password authentication failed/s);

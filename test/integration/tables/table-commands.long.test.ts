@@ -103,7 +103,8 @@ test('an order prints its stages only with -v', async () => {
     'create quiet --program bank --from accounts.csv --key id --trust dev',
   );
   expect(created.err).toMatch(/^loading.*\n(.*\n)*quiet: version 1.*\n$/);
-  expect((await table('apply quiet transfers.jsonl --trust dev')).err).toBe('applying the batch\n');
+  const applied = await table('apply quiet transfers.jsonl --trust dev --refusals refused.jsonl');
+  expect(applied.err).toBe('applying the batch\n');
   expect((await table('apply quiet transfers.jsonl -v')).err).toMatch(/fuel \d+ per message/);
 });
 

@@ -477,7 +477,7 @@ test('the command prints replies, escaped refusals and their source lines', asyn
   const tried = await command('apply sums three.jsonl --dry-run --try-program both.wasm');
   expect(tried.out).toContain(`log line 3, "e": sum 1\n${lines}\nrow "c": null -> 1`);
   const applied = await command('apply sums three.jsonl');
-  expect(applied).toMatchObject({ exitCode: 0, out: expect.stringContaining(lines) });
+  expect(applied).toMatchObject({ exitCode: 8, out: expect.stringContaining(lines) });
   expect(applied.out).toContain('3 messages in 1 round, 1 refused, 1 failed\n');
   expect((await command('apply sums three.jsonl --try-program both.wasm')).err).toContain(
     'needs --dry-run',
