@@ -203,28 +203,35 @@ export async function checkNewTable(
   );
 }
 
-export const editGuard: EditGuard = {
-  check: async (session, { table, head, ...edit }) => {
-    const definition = await installedDefinition(session, head);
-    if (definition === null) return edit.batch;
-    if (definition === 'lost' || isTooOld(definition))
-      throw editRefused(definition === 'lost' ? lostText : tooOldText);
-    return withTarget(session, table, cidView(head.program!), async ({ access }) =>
-      checkEdit(await access.latest({}), edit),
-    );
-  },
-  repair: async (session, table, minVersion) => {
-    try {
-      const head = await headToConfigure(session, table);
-      if ((await installedDefinition(session, head)) === null) return;
-      await withTarget(session, table, cidView(head.program!), async (target) =>
-        repairEdit(target, await target.access.latest({ minVersion })),
+/** For one call. */
+export function editGuard(): EditGuard {
+  // A call that resumes an edit has no check.
+  let mayHaveDefinition = true;
+  return {
+    check: async (session, { table, head, ...edit }) => {
+      mayHaveDefinition = separatorOf(head) === separator;
+      const definition = await installedDefinition(session, head);
+      if (definition === null) return edit.batch;
+      if (definition === 'lost' || isTooOld(definition))
+        throw editRefused(definition === 'lost' ? lostText : tooOldText);
+      return withTarget(session, table, cidView(head.program!), async ({ access }) =>
+        checkEdit(await access.latest({}), edit),
       );
-    } catch (cause) {
-      if (session.signal.aborted || !(cause instanceof ProtocolError)) throw cause;
-      const isExplained = cause.code === 'TABLE_DEPLOY_UNFINISHED';
-      const error = isExplained ? cause : unfinished(`${cause.code}: ${cause.message}`);
-      throw Object.assign(error, { mayBeApplied: true });
-    }
-  },
-};
+    },
+    repair: async (session, table, minVersion) => {
+      if (!mayHaveDefinition) return;
+      try {
+        const head = await headToConfigure(session, table);
+        if ((await installedDefinition(session, head)) === null) return;
+        await withTarget(session, table, cidView(head.program!), async (target) =>
+          repairEdit(target, await target.access.latest({ minVersion })),
+        );
+      } catch (cause) {
+        if (session.signal.aborted || !(cause instanceof ProtocolError)) throw cause;
+        const isExplained = cause.code === 'TABLE_DEPLOY_UNFINISHED';
+        const error = isExplained ? cause : unfinished(`${cause.code}: ${cause.message}`);
+        throw Object.assign(error, { mayBeApplied: true });
+      }
+    },
+  };
+}
