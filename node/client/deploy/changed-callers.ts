@@ -62,6 +62,8 @@ export async function callerDangers(change: ProgramChange): Promise<string[]> {
     ];
   };
   const unexplained = new Set(live.keys());
+  // By default, each writer is its own caller, whether it is probed or not.
+  if (before?.callerCode === undefined) for (const writer of known) unexplained.delete(writer);
   for (const writer of writers.slice(0, writerCountMax)) {
     const [{ caller: old }, { caller }] = await probeBoth(writer);
     if (old !== null && caller !== null && old !== caller && live.has(old))
@@ -77,6 +79,6 @@ export async function callerDangers(change: ProgramChange): Promise<string[]> {
   const revived = [...unexplained].find(
     (one) => live.get(one)! < acceptedFromMs(before.idLifetimeMs),
   );
-  if (revived === undefined || before.callerCode === undefined) return [];
+  if (revived === undefined) return [];
   return dangerOf(revived, 'no writer has that name any more', 'keep the lifetimeMs of ids');
 }

@@ -15,6 +15,8 @@ import { inspectRows, type ProgramChange } from './survey.ts';
 const exampleCount = 6;
 /** For each collection. Both programs check this many in about a second. */
 const probeCountMax = 1_000;
+/** Each variation copies its object, which can be a record with thousands of fields. */
+const variedFieldCountMax = 64;
 
 /** Each number selects other values and options. */
 function exampleOf(shape: ValueShape, number: number): unknown {
@@ -50,7 +52,8 @@ function variationsOf(value: unknown): unknown[] {
   if (Array.isArray(value))
     return [[], ...variationsOf(value[0]).map((item) => [item, ...value.slice(1)])];
   if (!isRecord(value)) return [!value];
-  return Object.entries(value).flatMap(([name, field]) =>
+  const fields = Object.entries(value).slice(0, variedFieldCountMax);
+  return fields.flatMap(([name, field]) =>
     [undefined, null, ...variationsOf(field)].map((other) => ({ ...value, [name]: other })),
   );
 }
@@ -68,13 +71,11 @@ function probesOf({ installed, survey }: ProgramChange, name: string): Map<strin
     .flatMap((example) => Object.entries(Object(example)))
     .map(([field, value]) => ({ ...Object(stored[0]), [field]: value }));
   const rows = [...examples, ...mixed, ...[...stored, ...examples].flatMap(variationsOf)];
-  const texts = new Set(rows.map((row) => JSON.stringify(row ?? false)));
+  const texts = new Set(rows.slice(0, probeCountMax).map((row) => JSON.stringify(row ?? false)));
   const { keyOf, textOf } = idRules(name, idParts?.[name]);
   const idAt = (at: number) =>
     idParts?.[name]?.map((type) => (type === 'number' ? at : `Id${at}`)) ?? `Id${at}`;
-  return new Map(
-    [...texts].slice(0, probeCountMax).map((text, at) => [keyOf(textOf(idAt(at))), text]),
-  );
+  return new Map([...texts].map((text, at) => [keyOf(textOf(idAt(at))), text]));
 }
 
 /** The indexes in which a row that the installed program could write would have another entry. */

@@ -164,14 +164,17 @@ test('a changed index of an empty collection needs a new name, because a row may
   await scene.deploy(by('open'));
 });
 
-test('a longer lifetime does not revive the ids of a former caller', async () => {
-  const named = (lifetimeMs: number) => define({}, { lifetimeMs, caller: () => 'bank' });
-  const scene = await tableWith(define({}));
+test.each([
+  [{}, { caller: () => 'bank' }],
+  [{ caller: () => 'bank' }, {}],
+])('a longer lifetime does not revive the ids of a former caller (%#)', async (first, second) => {
+  const lasting = (days: number) => define({}, { ...second, lifetimeMs: days * dayMs });
+  const scene = await tableWith(define({}, first));
   await scene.payOnce();
   scene.skipDays(2);
-  await scene.deploy(named(dayMs));
-  await expect(scene.deploy(named(3 * dayMs))).rejects.toThrow('keep the lifetimeMs');
-  await scene.deploy(named(1.5 * dayMs));
+  await scene.deploy(lasting(1));
+  await expect(scene.deploy(lasting(3))).rejects.toThrow('keep the lifetimeMs');
+  await scene.deploy(lasting(1.5));
 });
 
 test('the plan names the changes of operations, counters, streams and ids', async () => {
