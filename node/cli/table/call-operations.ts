@@ -19,7 +19,6 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { durationMs } from '../frame/options.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { costLine, firstLines } from './applied-lines.ts';
 import { rowsToImport } from './import/import.ts';
@@ -31,9 +30,7 @@ import { hadNoEffect, superviseTicket, ticketsOf } from './supervise-ticket.ts';
 import type { TicketFolder } from './tickets.ts';
 
 type OperationCall = OptionValues<typeof inputFileOptions> &
-  Readonly<
-    Record<'maxAge' | 'id' | 'receipt' | 'from' | 'into' | 'dataDir', string | undefined>
-  > & {
+  Readonly<Record<'id' | 'receipt' | 'from' | 'into' | 'dataDir', string | undefined>> & {
     readonly context: Context;
     readonly session: TableSession;
     readonly address: Uint8Array;
@@ -48,23 +45,15 @@ type OperationCall = OptionValues<typeof inputFileOptions> &
 /** About one screen. */
 const shownRefusalsMax = 20;
 
-async function callQuery({ context, access, operation, input, maxAge }: OperationCall) {
-  const maxAgeMs = maxAge === undefined ? undefined : durationMs(maxAge);
-  if (Number.isNaN(maxAgeMs))
-    throw usageError(
-      `--max-age ${plainText(maxAge!, 80)} is not a duration`,
-      'Write it like 30s, 5min or 12h.',
-    );
-  const answer = await askProgram(
-    access,
-    { key: operation, message: { query: input } },
-    { maxAgeMs },
-  ).catch((error: unknown) => {
-    Reflect.deleteProperty(Object(error), 'mayBeApplied');
-    if (error instanceof RefusalError && context.output.json)
-      context.output.result({ refusal: error.refusal, reason: error.reason }, '');
-    throw error;
-  });
+async function callQuery({ context, access, operation, input }: OperationCall) {
+  const answer = await askProgram(access, { key: operation, message: { query: input } }).catch(
+    (error: unknown) => {
+      Reflect.deleteProperty(Object(error), 'mayBeApplied');
+      if (error instanceof RefusalError && context.output.json)
+        context.output.result({ refusal: error.refusal, reason: error.reason }, '');
+      throw error;
+    },
+  );
   context.output.note(`version ${answer.version}, at ${new Date(answer.timeMs).toISOString()}`);
   printResult(context, answer, [JSON.stringify(answer.value)]);
 }

@@ -31,6 +31,8 @@ export type BlockAge = {
   readonly leftMs: number;
   /** What to tell the user once it is, as the rest of a sentence about the node. */
   readonly reason: string;
+  /** True if only the reader's clock makes the block too old. */
+  readonly isByClock: boolean;
 };
 
 function elapsedAgeMs(last: BlockSighting | null, timeMs: number): number {
@@ -69,7 +71,7 @@ export function blockAge(
   const leftMs = isStalled ? 0 : limitMs - Math.max(elapsedMs, clockMs);
   const isByClock = elapsedMs < limitMs && clockMs >= limitMs;
   const old = `serves a block that is ${spanText(Math.max(elapsedMs, isByClock ? offMs : 0))} old`;
-  return { limitMs, leftMs, reason: old + causeText(node, isByClock) };
+  return { limitMs, leftMs, isByClock, reason: old + causeText(node, isByClock) };
 }
 
 /** The default clock age. Only a clock that agrees with the block can overrule a node that doubts itself. */

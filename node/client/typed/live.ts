@@ -96,7 +96,7 @@ function ageOf({ last, maxAgeMs, startedMs }: Watcher): BlockAge {
   if (last !== null) return last.age(maxAgeMs);
   const limitMs = maxAgeMs ?? stallMs;
   const reason = `has proved no answer within ${spanText(limitMs)}`;
-  return { limitMs, leftMs: startedMs + limitMs - Date.now(), reason };
+  return { limitMs, leftMs: startedMs + limitMs - Date.now(), reason, isByClock: false };
 }
 
 /** The time until a watcher's proof has this share of its permitted age. Half leaves time for other nodes. */
@@ -252,7 +252,7 @@ async function* answersOf(
     const code = failure instanceof ProtocolError ? failure.code : '';
     // No node can help a computer that cannot run the query, as under a content security policy.
     const cannotRun = last === null && code === 'TABLE_NOT_RUN';
-    const staleCode = age.leftMs <= 0 || cannotRun ? code : null;
+    const staleCode = age.leftMs <= 0 || cannotRun ? `${code} ${age.isByClock}` : null;
     const text = last?.text ?? '';
     const isNew = text !== shown.text || staleCode !== shown.staleCode;
     if (isNew && (last !== null || staleCode !== null)) {

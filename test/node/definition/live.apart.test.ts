@@ -244,6 +244,19 @@ test.each([
   await following;
 });
 
+test('after the clock jumps ahead, the next block shows that the clock is the cause', async () => {
+  const { shop, node } = await scene();
+  const row = answersOf(shop.$rows.accounts.watch('ama'));
+  await row.next();
+  node.is = 'frozen';
+  vi.setSystemTime(Date.now() + 600_000);
+  expect((await row.next()).staleCause?.message).not.toContain('clock');
+  Object.assign(node, { is: 'honest', clockMs: -600_000 });
+  await pass(2_000);
+  expect((await row.next()).staleCause?.message).toContain('that clock is probably ahead');
+  await shop.$close();
+});
+
 test('a watcher that gets no first answer reports why, and recovers', async () => {
   const { shop, node } = await scene();
   node.is = 'down';

@@ -16,6 +16,8 @@ export async function startMirrorSite(directory: string) {
   const client = (lie?: Lie) =>
     createClient({
       url: network.url,
+      // A lie may be a head from the start of the test file.
+      maxAgeMs: lie && Infinity,
       fetch: (url, init) => lie?.(url, (other) => fetch(other, init)) ?? fetch(url, init),
     });
   const tables = await openTables({ node: client(), allowOtherRows: true });
