@@ -51,8 +51,14 @@ export function createMetrics(deps: MetricsDeps): Metrics {
   describeLedger(deps, registry);
   describeLanes(deps.node, registry);
   countDamagedPages(deps.node, registry);
-  countExcesses(deps, registry);
-  countSandboxFailures(deps, registry);
+  countByLabel(registry, 'limit', () => deps.exceeded?.(), {
+    name: 'anwansi_peer_budget_exceeded_total',
+    help: 'Times that a connection was closed because of a limit on peers.',
+  });
+  countByLabel(registry, 'kind', () => deps.sandboxFailures, {
+    name: 'anwansi_sandbox_failures_total',
+    help: 'Sandbox processes that died or were stuck.',
+  });
   for (const { name, help, read } of [...pageMeasures(deps.node), ...deps.measures]) {
     const gauge: Gauge = new Gauge({
       name,
@@ -183,29 +189,21 @@ function pageMeasures({ tables }: AnwansiNode): readonly Measure[] {
   ];
 }
 
-function countExcesses({ exceeded }: MetricsDeps, registry: Registry): void {
-  const excesses: Counter<'limit'> = new Counter({
-    name: 'anwansi_peer_budget_exceeded_total',
-    help: 'Times that a connection was closed because of a limit on peers.',
-    labelNames: ['limit'],
+/** Exports counts that another part of the node keeps. */
+function countByLabel(
+  registry: Registry,
+  label: string,
+  read: () => Readonly<Record<string, number>> | undefined,
+  description: { readonly name: string; readonly help: string },
+): void {
+  const counter: Counter = new Counter({
+    ...description,
+    labelNames: [label],
     registers: [registry],
     collect: () => {
-      excesses.reset();
-      for (const [limit, count] of Object.entries(exceeded?.() ?? {}))
-        excesses.inc({ limit }, count);
-    },
-  });
-}
-
-function countSandboxFailures({ sandboxFailures = {} }: MetricsDeps, registry: Registry): void {
-  const failures: Counter<'kind'> = new Counter({
-    name: 'anwansi_sandbox_failures_total',
-    help: 'Sandbox processes that died or were stuck.',
-    labelNames: ['kind'],
-    registers: [registry],
-    collect: () => {
-      failures.reset();
-      for (const [kind, count] of Object.entries(sandboxFailures)) failures.inc({ kind }, count);
+      counter.reset();
+      for (const [value, count] of Object.entries(read() ?? {}))
+        counter.inc({ [label]: value }, count);
     },
   });
 }
