@@ -7,7 +7,7 @@
  */
 import { isRecord } from '../../definition/checks.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
-import { type ObjectShape, shapeOf, type ValueShape } from '../../definition/shapes.ts';
+import { hasShape, type ObjectShape, shapeOf, type ValueShape } from '../../definition/shapes.ts';
 import { sortedText } from '../../definition/stored.ts';
 import type { StandardSchema } from '../../definition/types.ts';
 import { RefusalError } from './errors.ts';
@@ -70,7 +70,9 @@ export function isReadable(value: unknown, shape: ValueShape | undefined): boole
 
 function optionFor(value: unknown, shape: ValueShape | undefined): ValueShape | undefined {
   if (shape?.type !== 'union') return shape;
-  const option = shape.options.find((one) => isReadable(value, one));
+  const option =
+    shape.options.find((one) => hasShape(value, one)) ??
+    shape.options.find((one) => isReadable(value, one));
   return optionFor(value, option);
 }
 

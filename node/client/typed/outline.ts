@@ -39,6 +39,8 @@ const kept = new Map<OpenedVersion['programId'], Promise<DefinitionOutline | nul
 /** The outline of the installed program, for each read. Null if an old program cannot give it. */
 export async function knownOutline(opened: OpenedVersion): Promise<DefinitionOutline | null> {
   const { programId } = opened;
+  // Each client downloads the program itself, so that none waits for another client's node.
+  await opened.runtime();
   if (kept.has(programId)) {
     // The read that asked may have been aborted.
     const [shared] = await Promise.allSettled([kept.get(programId)!]);

@@ -162,6 +162,14 @@ test('both clients read all events after an optional field is added', async () =
   ]);
 });
 
+test('an event is compared with the option of a union that it was emitted for', async () => {
+  const means = v.union([v.strictObject({ note }), v.strictObject({ card: v.string() })]);
+  const { table } = await deploymentScene(payments('paid', { means }));
+  const value = { means: { card: 'visa' } };
+  await table.pay(value);
+  expect((await table.$events.paid.read()).events).toMatchObject([{ value }]);
+});
+
 test('an input is refused until the program knows each field that it has', async () => {
   const next = payments('paid', { euros, note });
   const { clientOf, install, rows } = await deploymentScene(payments('paid', { euros }));

@@ -33,17 +33,17 @@ type RowsReader<Read> = (keys: readonly string[]) => Promise<Read>;
 const nameIn = (key: string): string | undefined => /^([A-Za-z][A-Za-z\d]*):./s.exec(key)?.[1];
 const mayMeanOther = (key: string): boolean => /[/%]|:\[/.test(key);
 
-/** Null for a table without a definition. */
+/** Null for a table without a definition, and undefined if an old program cannot give its outline here. */
 async function outlineOfTable(
   session: TableSession,
   table: Uint8Array,
-): Promise<KeyedNames | null> {
+): Promise<KeyedNames | null | undefined> {
   const [{ openLatest }, { knownOutline }] = await Promise.all([
     import('../../typed/network.ts'),
     import('../../typed/outline.ts'),
   ]);
   try {
-    return await knownOutline(await openLatest(session, table, anyAge));
+    return (await knownOutline(await openLatest(session, table, anyAge))) ?? undefined;
   } catch (error) {
     if (error instanceof TableError && error.code === 'TABLE_NO_DEFINITION') return null;
     throw error;
@@ -123,7 +123,7 @@ export async function readByUserKeys<Read extends ReadRows>(
   const asked = source && outlineOfTable(source.session, source.table);
   // A table whose program is lost can still prove that a plain key has no row.
   const outline = await (absent.some(mayMeanOther) ? asked : asked?.catch(nullIfUnavailable));
-  if (source !== null && !outline) return first;
+  if (source !== null && outline === null) return first;
   const meant = new Map<string, string>();
   for (const key of absent)
     meant.set(
@@ -161,6 +161,7 @@ export async function rangeByUserKeys<Value>(
   if (first !== null && first.rows.length > 0) return first;
   const outline = await outlineOfTable(session, table);
   if (outline === null) return first ?? literal();
+  if (outline === undefined) return unambiguousRange(session, table, prefix, options);
   if (!declares(outline, name) || (index !== undefined && !outline.indexes[name]?.includes(index)))
     throw unclear(prefix, "names no collection or index of the table's program");
   if (index === undefined && outline.idParts?.[name] === undefined)
