@@ -80,6 +80,7 @@ import {
   hasOneRow,
   looseColumns,
   plainItem,
+  readsOneRow,
   shadowedAliases,
   ungroupedColumn,
 } from './ungrouped.ts';
@@ -227,7 +228,7 @@ class TypeRewriter implements QueryTyper {
     const edits = this.clause(select);
     if (!this.rules.hasCorrections || hasOneRow(select)) return edits;
     if (!this.strict) {
-      if (select.orderBy) return edits;
+      if (select.orderBy || readsOneRow(select, this.#names)) return edits;
       const advice =
         'a subquery that is used as a value gives an arbitrary row if it has several; aggregate it, or add LIMIT 1';
       if (this.rules.isDialectNamed) this.warn(select.span, advice);

@@ -171,6 +171,14 @@ export function hasOneRow({ select: core, compounds, limit }: Select): boolean {
   return !core.from || (!core.groupBy && core.columns.flatMap(perGroup).some(isGroupAggregate));
 }
 
+/** Whether a query selects from nothing but a subquery or a WITH table that has at most one row. */
+export function readsOneRow({ select: core, compounds }: Select, names: SqlNames): boolean {
+  if (compounds || core.type !== 'SelectFrom' || !core.from?.select || core.from.joins)
+    return false;
+  const source = names.sources.get(core.from.select)?.select;
+  return source !== undefined && hasOneRow(source);
+}
+
 /** The only item of a SELECT that just filters and joins, if an aggregate can take its place. */
 export function plainItem(
   { select: core, compounds, limit, orderBy }: Select,

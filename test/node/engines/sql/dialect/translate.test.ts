@@ -172,3 +172,11 @@ test.each([
   const { arbitrary = '' } = lowered(`select ${query}`);
   expect(Number(arbitrary.includes('GROUP BY'))).toBe(count);
 });
+
+test.each([
+  ['select sum(n) s from t', false],
+  ['select sum(n) s from t group by g', true],
+])('a value from the WITH table "%s" may come from an arbitrary row: %s', (inner, expected) => {
+  const { arbitrary } = lowered(`with a as (${inner}) select n - (select s from a) from t`);
+  expect(arbitrary !== undefined).toBe(expected);
+});
