@@ -162,9 +162,26 @@ export async function checkedRows(
     const message = `lines ${first} and ${line} have the same value in the unique index ${collectionOfKey(key)}`;
     return new TableError('TABLE_UNIQUE_TWICE', message, { key, line });
   };
+  let checkedCount = 0;
+  const onChecked = (count: number): void => {
+    checkedCount = count;
+    check.onChecked?.(count);
+  };
   await version.withProgram((sandbox) => {
     const trial = trialOf(access, prepared, { version, sandbox });
-    return checkRows(() => claimedKeys(triedRows(rows(), trial), prepared, check), repeatError);
+    const keys = (): AsyncIterable<TableRow> =>
+      claimedKeys(triedRows(rows(), trial), prepared, { ...check, onChecked });
+    return checkRows(keys, repeatError);
   });
-  return () => importedRows(version, { ...prepared, hasMigrations }, open());
+  return async function* () {
+    let count = 0;
+    for await (const row of importedRows(version, { ...prepared, hasMigrations }, open())) {
+      count++;
+      yield row;
+    }
+    demand(
+      count === checkedCount,
+      `the input had ${checkedCount} rows when it was checked, but ${count} when it was read again`,
+    );
+  };
 }

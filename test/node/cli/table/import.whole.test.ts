@@ -340,6 +340,12 @@ describe('a loss stops the import', () => {
   });
 });
 
+test('a function must give the same rows twice', async () => {
+  const { access } = await tableOf(v.number());
+  const once = [{ id: 'a', value: 1 }].values();
+  await expect(importRows(access, 'load', () => once)).rejects.toThrow('but 0 when it was read');
+});
+
 test('a repeated id or unique value is found with its lines', async () => {
   const byMail = { group: (user: { mail: string }) => user.mail, unique: true } as const;
   const users = { rows: { items: collection(v.object({ mail: v.string() }), { byMail }) } };
