@@ -23,7 +23,9 @@ const secretBytesMax = 16 * 1024;
 async function checkNotSecret(file: string): Promise<void> {
   const found = await stat(file).catch(() => null);
   if (!found?.isFile() || found.size === 0 || found.size > secretBytesMax) return;
-  if (secretName.test(file) || secretText.test(await readFile(file, 'utf8').catch(() => '')))
+  // A digest looks like a seed, but only a secret is hidden from other users.
+  const text = (found.mode & 0o077) === 0 ? await readFile(file, 'utf8').catch(() => '') : '';
+  if (secretName.test(file) || secretText.test(text))
     throw new CliError({
       code: 'OUTPUT_EXISTS',
       message: `${file} looks like a key or another secret, and was not changed`,

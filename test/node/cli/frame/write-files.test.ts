@@ -1,7 +1,7 @@
 // Goal: an output file never replaces a key or another secret, but does replace an earlier result.
 // Method: the secrets that the commands create, under names that say nothing, and results that resemble them.
 import { generateKeyPairSync } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { checkTarget, writeTarget } from '../../../../node/cli/frame/write-files.ts';
@@ -14,8 +14,9 @@ const { directory, remove } = newPlace();
 afterAll(remove);
 const result = new TextEncoder().encode('total\n7\n');
 
-function saved(name: string, text: string): string {
+function saved(name: string, text: string, mode = 0o600): string {
   writeFileSync(join(directory, name), text);
+  chmodSync(join(directory, name), mode);
   return join(directory, name);
 }
 
@@ -29,7 +30,7 @@ test('a secret is refused before the work and at the write, and stays as it was'
     saved('group', `${createGroupKey()}\n`),
     saved('named', `${token}\n`),
     saved('pem', `${privateKey.export({ type: 'pkcs8', format: 'pem' })}`),
-    saved('jonas.opening', '{"value":1}'),
+    saved('jonas.opening', '{"value":1}', 0o644),
   ]) {
     const before = readFileSync(file);
     await expect(checkTarget(file), file).rejects.toMatchObject({ code: 'OUTPUT_EXISTS' });
@@ -39,11 +40,11 @@ test('a secret is refused before the work and at the write, and stays as it was'
 });
 
 test.each([
-  ['hashes.csv', `hash\n${'a'.repeat(64)}\n`],
-  ['sum.txt', `${'a'.repeat(64)}  -\n`],
-  ['empty.key', ''],
-])('%s is replaced', async (name, text) => {
-  const file = saved(name, text);
+  ['hashes.csv', `hash\n${'a'.repeat(64)}\n`, 0o600],
+  ['digest.txt', `${'a'.repeat(64)}\n`, 0o644],
+  ['empty.key', '', 0o600],
+])('%s is replaced', async (name, text, mode) => {
+  const file = saved(name, text, mode);
   await checkTarget(file);
   await writeTarget(file, result);
   expect(readFileSync(file, 'utf8')).toBe('total\n7\n');
