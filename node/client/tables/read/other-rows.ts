@@ -3,8 +3,6 @@ import { otherRowCount } from '../../../../protocol/receipt/table/rows-proof.ts'
 import { TableError } from '../../../verifier/tables/error.ts';
 import { howMany } from '../text.ts';
 
-type KeyedValue = { readonly key: string; readonly value: unknown };
-
 function otherRowsError(count: number): TableError {
   return new TableError(
     'TABLE_OTHER_ROWS',
@@ -24,7 +22,7 @@ export function checkNoOtherRows(proof: Uint8Array, provedCount: number): void {
 /** The read itself succeeds. Only a use of its `proof` throws, and a copy of the result lacks that field. */
 export function withGuardedProof<Read extends { readonly proof: Uint8Array }>(
   read: Read,
-  rows: readonly KeyedValue[],
+  rows: readonly { readonly key: string; readonly value: unknown }[],
 ): Read {
   const found = new Set(rows.filter(({ value }) => value !== null).map(({ key }) => key));
   const count = otherRowCount(read.proof, found.size);
