@@ -109,7 +109,7 @@ test('a transaction with an id runs once, as the chosen account', async () => {
   for (const repeated of [false, true])
     expect((await table(pay)).document.data).toMatchObject({ reply: { left: 290 }, repeated });
   expect((await table('configure shop --writers dev1')).exitCode).toBe(0);
-  const { exitCode, document } = await table(`${pay} --account dev1`);
+  const { exitCode, document } = await table(`${pay.replace('--id a', '--id b')} --account dev1`);
   expect([exitCode, document.data.refusal]).toEqual([8, 'forbidden']);
 });
 
@@ -117,13 +117,13 @@ test('the proof of a transaction is saved, also for a refusal', async () => {
   const pay = 'call shop pay {"from":"ama","to":"ama","cents":CENTS} --receipt';
   expect((await table(`${pay.replace('CENTS', '1')} paid.proof`)).exitCode).toBe(0);
   expect((await table(`${pay.replace('CENTS', '99999')} refused.proof`)).exitCode).toBe(8);
-  const verify = (name: string) => terminal.run(`anwansi verify ${name}.proof --trust dev`);
-  const paid = await verify('paid');
+  const verify = (name: string, exitCode: number) =>
+    terminal.run(`anwansi verify ${name}.proof --trust dev`, exitCode);
+  const paid = await verify('paid', 0);
   expect(paid.out).toMatch(/"cents":1,"from":"ama".*VERIFIED transaction applied/s);
-  const refused = await verify('refused');
+  const refused = await verify('refused', 8);
   expect(refused.out).toMatch(/not-enough-money.*PROVED: the transaction was refused/s);
   expect(refused.out).not.toContain('VERIFIED');
-  expect([paid.exitCode, refused.exitCode]).toEqual([0, 8]);
   const { document } = await table(`${pay.replace('CENTS', '1')} missing/a.proof --json`);
   expect(document.errors).toMatchObject([{ mayBeApplied: false }]);
 });

@@ -20,14 +20,14 @@ import type { DeploymentPlan } from './plan.ts';
 import { type ProgramChange, type RowSurvey, type SurveyedProgram, surveyRows } from './survey.ts';
 
 type FoundChanges = Pick<DeploymentPlan, 'steps' | 'dangers'>;
-type RowValues = Readonly<Record<string, unknown>>;
+type RowsByKey = Readonly<Record<string, unknown>>;
 
 /** Some rows as the operations of a program see them, under their final keys. Null if it cannot read one. */
 async function rowsAsSeen(
   version: OpenedVersion,
   { sandbox }: SurveyedProgram,
-  rows: RowValues,
-): Promise<RowValues | null> {
+  rows: RowsByKey,
+): Promise<RowsByKey | null> {
   const texts = new Map(Object.entries(rows).map(([key, row]) => [key, JSON.stringify(row)]));
   const written = new Map<string, string>();
   const line = { key: '$migrate', message: [...texts.keys()] };
@@ -48,7 +48,7 @@ async function undoneRow(change: ProgramChange, keys: readonly string[]): Promis
   const values = await readRows(version, keys);
   const stored = Object.fromEntries(keys.map((key, at) => [key, values[at]]));
   const seen = await rowsAsSeen(version, installed, stored);
-  const nextText = async (rows: RowValues): Promise<string> =>
+  const nextText = async (rows: RowsByKey): Promise<string> =>
     sortedText(await rowsAsSeen(version, next, rows));
   if (seen !== null) {
     const text = await nextText(stored);

@@ -9,10 +9,8 @@ import { definitionAdvice, ignoredField, objectsIn, ownShape } from './declared.
 import { RefusalError } from './errors.ts';
 import { knownOutline } from './outline.ts';
 
-type Operations = TableDefinition['operations'];
-
 function inputRefusal(
-  operations: Operations,
+  operations: TableDefinition['operations'],
   outline: DefinitionOutline | null,
   { key, message }: TableMessage,
 ): RefusalError | null {
@@ -43,7 +41,10 @@ function isSameShape(own: object, installed: object): boolean {
 }
 
 /** A call reads nothing, so it is compared with the program that the client saw last, and a refusal is confirmed. */
-export function withInputChecks(access: TableAccess, operations: Operations): TableAccess {
+export function withInputChecks(
+  access: TableAccess,
+  operations: TableDefinition['operations'],
+): TableAccess {
   let seen = access.firstOutline ?? null;
   const checkInput: TableAccess['checkInput'] = async (opened, line) => {
     seen = await knownOutline(opened);

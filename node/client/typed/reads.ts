@@ -84,7 +84,7 @@ export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T
   return next.value;
 }
 
-type AskOptions = {
+type SandboxQuestion = {
   readonly writer: string;
   /** Default: that of a transaction. */
   readonly keyCountMax?: number;
@@ -94,7 +94,11 @@ type AskOptions = {
 };
 
 /** Rows for a program, which note the reads that have not been fetched. */
-function lazyRows(version: OpenedVersion, standIns: RowStandIns, suppose?: AskOptions['suppose']) {
+function lazyRows(
+  version: OpenedVersion,
+  standIns: RowStandIns,
+  suppose?: SandboxQuestion['suppose'],
+) {
   const fetched = new Map<string, readonly string[]>();
   const missing = new Map<string, RowRead>();
   /** The reads of the last run that was not a scouting run. */
@@ -220,7 +224,7 @@ export async function askSandbox(
   opened: OpenedVersion,
   sandbox: TableSandbox,
   line: TableMessage,
-  { writer, keyCountMax = transactLimits.keys, collections = {}, suppose }: AskOptions,
+  { writer, keyCountMax = transactLimits.keys, collections = {}, suppose }: SandboxQuestion,
 ): Promise<unknown> {
   const task = taskOf(opened, writer, line);
   const { rows, scoutingRows, isComplete, usedQueries, mayScout, fetchMissing } = lazyRows(

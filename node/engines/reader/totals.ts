@@ -9,7 +9,7 @@ import { shownCells, type TableLayout } from '../../../protocol/input/header-row
 import { RecordFilter } from '../../../protocol/input/records.ts';
 import { rowLabels } from '../../../protocol/input/totals.ts';
 import { plainNumber, readNumber } from './cells/numbers.ts';
-import type { CsvRequest } from './csv/csv.ts';
+import type { CsvReading } from './csv/scanner.ts';
 import { splitRows } from './rows.ts';
 
 /** A file up to this size is summed from start to end. */
@@ -21,16 +21,21 @@ const endRowCount = 6;
 /** A total of unrounded values differs from the sum of the rounded cells by less than this share. */
 const tolerance = 0.002;
 
-type Cells = readonly string[];
+export type TotalsRequest = Pick<CsvReading, 'note' | 'lose'> & {
+  /** What receives the rows, as the notes about totals call it. */
+  readonly receiver: 'query' | 'table' | 'program';
+};
+
+type RecordCells = readonly string[];
 
 export class TotalsSearch {
   readonly #layout: TableLayout;
-  readonly #request: CsvRequest;
+  readonly #request: TotalsRequest;
   readonly #head: Uint8Array[] = [];
   #tail: Uint8Array = new Uint8Array();
   #bytes = 0;
 
-  constructor(layout: TableLayout, request: CsvRequest) {
+  constructor(layout: TableLayout, request: TotalsRequest) {
     this.#layout = layout;
     this.#request = request;
   }
@@ -64,7 +69,7 @@ export class TotalsSearch {
   }
 
   /** A row at the end that is the first with the label of a total, or the first without a name. */
-  #finalTotal(whole: Uint8Array | null): Cells | null {
+  #finalTotal(whole: Uint8Array | null): RecordCells | null {
     const { dataFrom } = this.#layout;
     const from = this.#tail.length === this.#bytes ? dataFrom : 0;
     const rows = splitRows(this.#tail);
@@ -92,7 +97,7 @@ export class TotalsSearch {
 type Summed = { readonly value: number; readonly sum: number; readonly count: number };
 
 /** Tries both decimal separators, and leaves out what matches by chance, such as zeros and row numbers. */
-function summedCells(row: Cells, above: readonly Cells[]): readonly Summed[] {
+function summedCells(row: RecordCells, above: readonly RecordCells[]): readonly Summed[] {
   return (['.', ','] as const).flatMap((sign) =>
     row.flatMap((cell, column) => {
       const value = amountOf(cell, sign);

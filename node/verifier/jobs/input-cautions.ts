@@ -93,8 +93,7 @@ export async function countCautions(
   } catch (error) {
     signal.throwIfAborted();
     if (!(error instanceof ClientError)) throw error;
-    const contradiction = `${ran}, and the program did not confirm that number: ${oneLine(error.message)}`;
-    return [{ contradiction }];
+    return [`The program did not confirm that ${ran}: ${oneLine(error.message)}.`];
   } finally {
     await executor.files.remove(programPath);
   }

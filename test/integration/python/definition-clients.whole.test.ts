@@ -249,6 +249,7 @@ test('a statement is about the stored key, and meets a requirement with the id',
   expect((await $tables.range('notes', 'lines:["INV/1"]')).rows).toMatchObject([{ key: lineKey }]);
 });
 
+// It needs Python 3.11 with `cryptography`.
 describe.skipIf(lacksPython)('Python', () => {
   const collection = 'notes';
 

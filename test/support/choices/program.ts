@@ -87,8 +87,8 @@ export const choices: Choice[] = choicesOf<Partial<Submission>>(
       fields: [],
       expect: 'caution',
       says: /not JSON in UTF-8/,
-      honest: combining(eightByteProgram('sum')),
-      chosen: { parameters: '\ufeff{}' },
+      honest: primes,
+      chosen: { parameters: '\ufeff{"from":0,"to":100}' },
     },
     {
       name: 'the rows and their order',

@@ -19,7 +19,7 @@ import type { ReadSession, TableSession } from '../session.ts';
 import { provedRange, type RangeOptions } from './range.ts';
 import { nullIfUnavailable } from './read.ts';
 
-export type KeySource = {
+export type KeyedTable = {
   readonly session: TableSession;
   readonly table: Uint8Array;
   /** An earlier version may have had other collections. */
@@ -113,7 +113,7 @@ async function guessedKey(key: string, read: RowsReader<ReadRows>): Promise<stri
  * @throws TableError TABLE_KEY_UNCLEAR
  */
 export async function readByUserKeys<Read extends ReadRows>(
-  source: KeySource | null,
+  source: KeyedTable | null,
   keys: readonly string[],
   read: RowsReader<Read>,
 ): Promise<Read> {
@@ -136,7 +136,7 @@ export async function readByUserKeys<Read extends ReadRows>(
 
 /** The same for a read of one row. */
 export async function rowByUserKey<Row extends { readonly value: unknown }>(
-  source: KeySource | null,
+  source: KeyedTable | null,
   given: string,
   read: (key: string) => Promise<Row>,
 ): Promise<Row & { key: string }> {

@@ -14,7 +14,7 @@ import { SqlError } from '../../../base/sql-error.ts';
 import { peeked } from '../../../program/decompress.ts';
 import { writersMarkers } from '../columns.ts';
 import { chunkBytesMax } from '../kernel.ts';
-import { TotalsSearch } from '../totals.ts';
+import { type TotalsRequest, TotalsSearch } from '../totals.ts';
 import { type DetectedCsv, detectDialect } from './dialect.ts';
 import { findHeader } from './header.ts';
 import { type QuoteFault, RecordSplitter } from './records.ts';
@@ -23,13 +23,12 @@ import { type CsvReading, RecordScanner } from './scanner.ts';
 /** Leading comments, the header row and the sample must be within this many bytes. */
 const headBytes = 1024 * 1024;
 
-export type CsvRequest = CsvReading & {
-  readonly path: string;
-  /** Column names that help to recognize the header row. */
-  readonly expected: readonly string[];
-  /** What receives the rows, as the notes about totals call it. */
-  readonly receiver: 'query' | 'table' | 'program';
-};
+export type CsvRequest = CsvReading &
+  TotalsRequest & {
+    readonly path: string;
+    /** Column names that help to recognize the header row. */
+    readonly expected: readonly string[];
+  };
 
 /** Yields chunks of rows, and returns the delimiter. */
 export async function* csvRows(
