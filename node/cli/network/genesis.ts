@@ -157,8 +157,7 @@ export const genesisNew = defineCommand({
         '--admit needs validators that can change',
         'Leave it out, or leave out --epoch none and --contracts none.',
       );
-    const tableBytes =
-      values.tableBytes ?? (isClosed && !isFree ? closedTableBytes : undefined);
+    const tableBytes = values.tableBytes ?? (isClosed && !isFree ? closedTableBytes : undefined);
     const out = values.out ?? resolvePath(defaultFiles.genesis);
     const trust = values.trust ?? resolvePath(defaultFiles.trust);
     if (out === trust)
@@ -191,10 +190,7 @@ export const genesisNew = defineCommand({
     // Check both files before writing either.
     if (!values.force) for (const file of [out, trust]) await checkAbsent(file);
     const write = values.force ? writeTarget : writeNew;
-    await write(
-      out,
-      withClosedMark(genesisCodec.encode(genesis), isClosed ? 'genesis' : null),
-    );
+    await write(out, withClosedMark(genesisCodec.encode(genesis), isClosed ? 'genesis' : null));
     await write(trust, new TextEncoder().encode(trustOf(genesis)));
     const network = hex(networkId(genesis));
     output.note(`made ${out}`);

@@ -111,7 +111,9 @@ test('an endless combine is reported promptly in a subtask, lane or final fold',
     const receipt = document.data.receipt.file;
     const { exitCode: verified, out } = await words('verify', receipt, '--trust', 'dev');
     expect(verified).toBe(8);
-    expect(out.trimEnd().split('\n').at(-1)).toBe(`PROVED: the job failed (job ${document.data.job})`);
+    expect(out.trimEnd().split('\n').at(-1)).toBe(
+      `PROVED: the job failed (job ${document.data.job})`,
+    );
   }
   expect(inResult.exitCode, inResult.err).toBe(8);
   expect(inResult.document.data).toMatchObject({ state: 'settled', result: null });

@@ -115,7 +115,15 @@ beforeAll(async () => {
     join(place.directory, 'quick.toml'),
     'heartbeatMs = 500\nviewTimeoutMs = 1000\nviewTimeoutMaxMs = 8000\n',
   );
-  const words = ['genesis', 'new', '--open', '--validator', ...validators, '--parameters', 'quick.toml'];
+  const words = [
+    'genesis',
+    'new',
+    '--open',
+    '--validator',
+    ...validators,
+    '--parameters',
+    'quick.toml',
+  ];
   words.push('--json');
   network = (await here(words)).data.network;
 });

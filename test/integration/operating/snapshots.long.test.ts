@@ -128,7 +128,10 @@ test('a node joins from a snapshot, takes a seat, votes, holds pages and issues 
   let isOver = false;
   const working = (async () => {
     for (let round = 0; !isOver && round < 40; round++)
-      await Promise.all([settledJob(0), run(`table apply bank ${bank}/transfers.jsonl --refusals /dev/null`, 0)]);
+      await Promise.all([
+        settledJob(0),
+        run(`table apply bank ${bank}/transfers.jsonl --refusals /dev/null`, 0),
+      ]);
   })();
   working.catch(() => undefined);
   let hasStalled = false;
