@@ -283,5 +283,5 @@ export function defineTable<
   checkFields('passkeys', options.passkeys ?? {}, ['relyingParty', 'origins']);
   const lifetimeMs = options.ids?.lifetimeMs ?? idLifetimeMsMin;
   demand(lifetimeMs >= idLifetimeMsMin, 'the lifetimeMs of ids must be at least an hour');
-  return { data, operations, options: options as DefinitionOptions<WithData> };
+  return { data, operations, options: options as object };
 }

@@ -203,7 +203,7 @@ function countByLabel(
     collect: () => {
       counter.reset();
       for (const [value, count] of Object.entries(read() ?? {}))
-        counter.inc({ [label]: value }, count);
+        counter.labels(value).inc(count);
     },
   });
 }
