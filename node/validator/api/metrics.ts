@@ -196,7 +196,7 @@ function countByLabel(
   read: () => Readonly<Record<string, number>> | undefined,
   description: { readonly name: string; readonly help: string },
 ): void {
-  const counter: Counter = new Counter({
+  const counter: Counter<string> = new Counter({
     ...description,
     labelNames: [label],
     registers: [registry],
