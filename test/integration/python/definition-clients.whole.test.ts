@@ -181,7 +181,6 @@ function pythonTable(url = site.url, table = 'notes') {
     driver.call<Value>(method, { ...shared, arguments: given, ...more });
 }
 
-// Needs Python with the package cryptography.
 type KeyReader = {
   readonly get: (key: string) => Promise<{ value?: unknown }>;
   readonly keysIn: (prefix: string) => Promise<string[]>;
