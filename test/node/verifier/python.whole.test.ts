@@ -293,7 +293,7 @@ describe('a script', () => {
   });
 
   test.each(['lines', 'whole'] as const)(
-    'gets a caution if its means were added up, with the cut %s',
+    'is not verified if its means were added up, with the cut %s',
     async (cut) => {
       const input = Object.values(twoFiles).map(utf8);
       const mean = 'import statistics, sys\nprint(statistics.mean(map(int, sys.stdin)))';
@@ -305,9 +305,11 @@ describe('a script', () => {
       } as const;
       const job = { name: 'a.py', source: mean, args: [], env: [], setting, files: [], added: [] };
       const { program, parameters } = await scriptProgram({ ...job, time: startMs / 1_000 });
-      expect(
-        (await withTools(await unrunReceipt(program.bytes, parameters), { input })).warnings,
-      ).toEqual([expect.stringContaining('expect the whole input')]);
+      const report = await withTools(await unrunReceipt(program.bytes, parameters), { input });
+      expect(report).toMatchObject({
+        code: 'AUDIT_CONTRADICTED',
+        reason: expect.stringContaining('expect the whole input'),
+      });
     },
   );
 
