@@ -14,6 +14,7 @@ import {
 } from '../../client/attest/attestation.ts';
 import { contractSigners } from '../../client/attest/signers.ts';
 import { readAttestation } from '../../verifier/attest/file.ts';
+import { isProved } from '../../verifier/report.ts';
 import { verifyFile } from '../../verifier/verify.ts';
 import { type AccountValues, keysOf } from '../account/keys.ts';
 import { checkNetwork } from '../connection/check-network.ts';
@@ -52,7 +53,7 @@ export async function runAttest(values: AttestValues, context: Context): Promise
   // The statement must come from the validators' own policy, so the user's trust is a separate check.
   const verify: ProofVerifier = async (proof, trust) => {
     const own = trusted && (await verifyWith(proof, trusted));
-    if (own !== null && own.verdict !== 'verified') throw new AttestError(own.code!, own.reason!);
+    if (own !== null && !isProved(own)) throw new AttestError(own.code!, own.reason!);
     return verifyWith(proof, trust);
   };
   if (row !== undefined) return printRows(await loadAttestation(bytes, verify), row, context);

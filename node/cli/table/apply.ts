@@ -329,7 +329,7 @@ export const tableApply = defineCommand({
         ...appliedLines(applied, refusalsFile),
         costLine(applied.cost),
       ]);
-      await ticket.applied(outcome.resumed ?? false);
+      ticket.applied(outcome.resumed ?? false);
       return exitCodeOf(applied, refusalsFile, output);
     });
   },

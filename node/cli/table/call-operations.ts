@@ -134,7 +134,7 @@ async function callWithTicket(call: OperationCall, folder: TicketFolder) {
     const repeated = sent.batch?.resumed ?? false;
     if (repeated && !outcome.ok) context.output.warn(resumedRefusalWarning);
     await printOutcome(call, { ...outcome, repeated }, sent.batch);
-    await ticket.applied(repeated);
+    ticket.applied(repeated);
   } catch (error) {
     if (hadNoEffect(error, folder)) ticket.state = 'ended';
     throw error;
@@ -205,7 +205,7 @@ async function callBulk(call: OperationCall) {
   const { resumed, receipt } = outcome.batches[0]!;
   if (file !== undefined) await writeTarget(file, receipt);
   await printBatches(call, outcome, `applied ${operation}`);
-  await ticket.applied(resumed ?? false);
+  ticket.applied(resumed ?? false);
 }
 
 /** An import never changes an existing row, so it needs no ticket. */

@@ -5,9 +5,6 @@ import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import type { TicketFolder } from './tickets.ts';
 
-/** After this time, an equal command is as likely to be a further write as a retry. */
-const retryAgeMsMax = 600_000;
-
 export async function ticketsOf(
   context: Context,
   dataDir: string | undefined,
@@ -24,7 +21,7 @@ export type SupervisedTicket = {
    * @param isResumed - Whether an earlier command had applied it.
    * @throws CliError TABLE_TICKET_OLD
    */
-  readonly applied: (isResumed: boolean) => Promise<void>;
+  readonly applied: (isResumed: boolean) => void;
 };
 
 /**
@@ -38,8 +35,8 @@ export function superviseTicket(
 ): SupervisedTicket {
   const ticket: SupervisedTicket = {
     state: 'open',
-    applied: async (isResumed) => {
-      if (isResumed && (await tickets.ageMs()) > retryAgeMsMax) {
+    applied: (isResumed) => {
+      if (isResumed && tickets.isOld()) {
         ticket.state = 'blocked';
         throw catalogued(
           'TABLE_TICKET_OLD',

@@ -10,7 +10,7 @@
  * Its first command also holds NAME.first, which tells that command from a retry. Other commands test that lock
  * by taking it, so they hold NAME.probe meanwhile, or they would mistake each other for the first command.
  */
-import { readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { poll } from '../../base/async.ts';
@@ -57,8 +57,8 @@ export type TicketFolder = TicketKeeper & {
   readonly abandonedCall: (call: string) => Promise<string | undefined>;
   /** Call this once the user has been told the outcome of the batch. */
   readonly forget: (isApplied?: boolean) => Promise<void>;
-  /** How long ago this command's ticket was last written. */
-  readonly ageMs: () => Promise<number>;
+  /** Whether this command has taken over a ticket that was abandoned too long ago to assume a retry. */
+  readonly isOld: () => boolean;
   /** The path of this command's ticket, or '' if there is none. */
   readonly file: () => string;
   /** The path from which a ticket was read. */
@@ -70,6 +70,9 @@ export type TicketFolder = TicketKeeper & {
   /** Lets another process take the ticket over, as the end of this process does. */
   readonly unlock: () => Promise<void>;
 };
+
+/** After this time, an equal command is as likely to be a further write as a retry. */
+const retryAgeMsMax = 600_000;
 
 const isOfId = (name: string): boolean => name.startsWith('id-');
 const isOfCall = (name: string): boolean => name.startsWith('call-');
@@ -97,6 +100,8 @@ export async function ticketFolder(
   let firstLock: FileLock | null = null;
   let isOpened = false;
   let hasWarned = false;
+  let abandonedMs: number | undefined;
+  let touching: NodeJS.Timeout | undefined;
 
   const pathOf = (name: string, extension: string): string => join(folder, `${name}.${extension}`);
   const names = async (): Promise<readonly string[]> => {
@@ -111,6 +116,13 @@ export async function ticketFolder(
     const ticket = await readTicket(pathOf(name, 'json'));
     if (ticket !== undefined) paths.set(ticket, pathOf(name, 'json'));
     return ticket;
+  };
+  /** A long write touches its ticket, so that the file's time is that of the interruption. */
+  const take = async (name: string, file: string): Promise<void> => {
+    own = { name, file };
+    abandonedMs ??= Date.now() - ((await stat(file).catch(() => null))?.mtimeMs ?? Date.now());
+    const touch = (): Promise<void> => utimes(own.file, new Date(), new Date()).catch(() => {});
+    if (abandonedMs <= retryAgeMsMax) touching ??= setInterval(touch, retryAgeMsMax / 10).unref();
   };
   const isRunningElsewhere = async (name: string, extension = 'lock'): Promise<boolean> => {
     if (name === own.name) return false;
@@ -148,9 +160,11 @@ export async function ticketFolder(
       await rename(draft, path);
       if (own.file !== '' && own.file !== path) await rm(own.file, { force: true });
       await flushFolder(folder);
-      own = { name, file: path };
+      await take(name, path);
     });
   const unlock = async (): Promise<void> => {
+    clearInterval(touching);
+    touching = undefined;
     await lock?.release();
     await firstLock?.release();
     lock = null;
@@ -164,8 +178,7 @@ export async function ticketFolder(
       // Its command may have finished since the folder was listed.
       const isOpen = !isOfOtherCall && (await read(name)) !== undefined;
       if (isOpen && lock !== null) {
-        own = { name, file: pathOf(name, 'json') };
-        return;
+        return take(name, pathOf(name, 'json'));
       }
       isRetryRunning ||= isOpen;
       await unlock();
@@ -209,8 +222,8 @@ export async function ticketFolder(
           'another process is applying an equal batch, so this one was not sent',
         );
       const [stored] = await namesOfBatch(name);
-      own = { name, file: stored === undefined ? '' : pathOf(stored, 'json') };
-      if (stored !== undefined) return read(stored);
+      own = { name, file: '' };
+      if (stored !== undefined) return take(name, pathOf(stored, 'json')).then(() => read(stored));
       const used = isOfId(name) ? await readTicket(join(idFolder, `${name}.json`)) : undefined;
       // Only the ledger judges whether the id was used for other messages.
       return used && { ...used, batch: undefined };
@@ -229,7 +242,7 @@ export async function ticketFolder(
       return found;
     },
     set,
-    ageMs: async () => Date.now() - (await stat(own.file)).mtimeMs,
+    isOld: () => (abandonedMs ?? 0) > retryAgeMsMax,
     forget: async (isApplied = false) => {
       const { name, file } = own;
       if (file !== '' && isApplied && isOfId(name))

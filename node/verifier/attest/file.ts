@@ -17,7 +17,7 @@ import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/r
 import type { AnyFields } from '../any-report.ts';
 import { type FileEvidence, reportFinding } from '../evidence.ts';
 import { fileKindOf } from '../kinds.ts';
-import { conclude } from '../report.ts';
+import { conclude, isProved } from '../report.ts';
 import { deriveStatement } from './statement.ts';
 
 function isAttestable(proof: Uint8Array): boolean {
@@ -53,7 +53,7 @@ export function withStatement(
   trust: Trust | null,
 ): FileEvidence<AnyFields> {
   const report = conclude(evidence, trust);
-  if (report.verdict !== 'verified') return evidence;
+  if (!isProved(report)) return evidence;
   const found = (outcome: CheckOutcome<unknown>) => [
     ...evidence.findings,
     reportFinding('statement', outcome),

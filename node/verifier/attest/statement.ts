@@ -30,6 +30,7 @@ import { choiceCautions } from '../../engines/sql/choice-cautions.ts';
 import { hasItems } from '../../engines/sql/stages/check.ts';
 import type { VerifyReport } from '../any-report.ts';
 import type { JobReport } from '../jobs/chain.ts';
+import { isProved } from '../report.ts';
 import {
   abiCell,
   abiValues,
@@ -82,7 +83,7 @@ export function deriveStatement<Tree extends { readonly root: Uint8Array }>(
   treeOf: (leaves: readonly Uint8Array[]) => Tree,
   saved?: ResultStatement,
 ): DerivedStatement<Tree> {
-  if (report.verdict !== 'verified') throw new AttestError(report.code!, report.reason!);
+  if (!isProved(report)) throw new AttestError(report.code!, report.reason!);
   const proved =
     report.kind === 'receipt' || report.kind === 'staged'
       ? provedQuery(report, subject)

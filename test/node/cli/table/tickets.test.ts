@@ -1,6 +1,6 @@
 // Goal: a command finds every abandoned ticket of its batch, also those of releases 0.4 and 0.5.
 // Method: open the ticket folder as several commands would.
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
@@ -41,6 +41,24 @@ test.each([true, false])(
     expect([await later.isEmpty(), await later.abandoned!('batch')]).toEqual([true, []]);
   },
 );
+
+test.each([
+  [9, false],
+  [11, true],
+])('a ticket that was abandoned %i minutes ago is old: %s', async (minutes, isOld) => {
+  const directory = newDirectory();
+  const first = await ticketFolder(directory);
+  await first.get('batch');
+  await first.set('batch', ticket('1'));
+  await first.unlock();
+  utimesSync(first.file(), 0, Date.now() / 1_000 - 60 * minutes);
+  const retry = await ticketFolder(directory);
+  onTestFinished(retry.unlock);
+  await retry.get('batch');
+  // The time for which the retry itself waits does not count.
+  utimesSync(first.file(), 0, 0);
+  expect([first.isOld(), retry.isOld()]).toEqual([false, isOld]);
+});
 
 test('a ticket counts as abandoned only after its process has ended', async () => {
   const directory = newDirectory();
