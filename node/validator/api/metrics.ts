@@ -202,8 +202,7 @@ function countByLabel(
     registers: [registry],
     collect: () => {
       counter.reset();
-      for (const [value, count] of Object.entries(read() ?? {}))
-        counter.labels(value).inc(count);
+      for (const [value, count] of Object.entries(read() ?? {})) counter.labels(value).inc(count);
     },
   });
 }
