@@ -93,7 +93,7 @@ test("the manual's commands have the same fields, types and codes", async () => 
 
 test('a removed field or a changed type, code or exit code is reported, but an added field is not', () => {
   const was = manual.find(({ words }) => words.includes('day1.receipt'))!;
-  const faultsWith = (data: object, rest = {}, exitCode = 0): string => {
+  const faultsWith = (data: object, rest = {}, exitCode = was.exitCode): string => {
     const documents = [{ ...was.documents[0], data: { ...dataOf(was), ...data }, ...rest }];
     return broken(was, { ...was, exitCode, documents } satisfies Answer).join();
   };
@@ -101,5 +101,5 @@ test('a removed field or a changed type, code or exit code is reported, but an a
   expect(faultsWith({ root: undefined })).toMatch('data.root is gone');
   expect(faultsWith({ version: '2' })).toMatch('data.version was number, is string');
   expect(faultsWith({}, { errors: [{ code: 'OTHER' }] })).toMatch('are OTHER');
-  expect(faultsWith({}, {}, 3)).toMatch('exit code was 0, is 3');
+  expect(faultsWith({}, {}, 3)).toMatch(`exit code was ${was.exitCode}, is 3`);
 });

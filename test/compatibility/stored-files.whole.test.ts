@@ -142,9 +142,7 @@ describe('release-0.5', () => {
     for (const number of history.keys())
       expect(
         await verify((await journal.receipt(table, number))!, { trust: trustFile }),
-      ).toMatchObject({
-        verdict: 'verified',
-      });
+      ).toMatchObject({ code: null });
     const inputOf = async (number: number) =>
       `${Buffer.from((await journal.input(table, number))!)}`;
     // The first was uploaded, and the second was an order.
