@@ -156,9 +156,14 @@ export function arbitraryRowError(advice: string, finding: string): SqlError {
 /** Refuses the problems that the client otherwise avoids with stages or a trial run. */
 function checkSingleJob(plan: SqlPlan, obstacle: string, accept: readonly LossKind[] = []): void {
   const lead = `with ${obstacle}, the query runs as a single job`;
-  if (plan.fault !== null) throw new SqlError('SQL_UNSUPPORTED', `${lead}, where ${plan.fault}`);
+  const restart = 'Earlier receipts do not count for a changed query or dialect';
+  if (plan.fault !== null)
+    throw new SqlError('SQL_UNSUPPORTED', `${lead}, where ${plan.fault}. ${restart}`);
   if (plan.arbitrary !== undefined)
-    throw arbitraryRowError(plan.arbitrary, `With ${obstacle}, no trial run checks those rows`);
+    throw arbitraryRowError(
+      plan.arbitrary,
+      `With ${obstacle}, no trial run checks those rows. ${restart}`,
+    );
   if (plan.disclosesRows && !accept.includes('disclosure'))
     throw new SqlError(
       'SQL_DISCLOSURE',

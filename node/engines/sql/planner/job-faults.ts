@@ -24,10 +24,8 @@ export function singleJobFault(query: LoweredQuery, isSplit: boolean): string | 
     (node.type === 'InListExpr' || node.type === 'InSelectExpr') &&
     !node.not &&
     names.fields.has(bare(node.lhs));
-  const isCutOff = (node: AstNode): boolean =>
-    node.type === 'Select' && node.limit !== undefined && node.orderBy === undefined;
   // The engine looks up each value of the list in turn, instead of scanning the file.
-  return hasFilter(select, isList) && (findNode(select, isUnordered) ?? findNode(select, isCutOff))
+  return hasFilter(select, isList) && takesFileOrder(select)
     ? 'a filter with IN would change the order in which the query takes the rows; add ORDER BY'
     : null;
 }
@@ -52,7 +50,7 @@ function followsOrTerms({ select, names }: LoweredQuery): boolean {
   };
   const isChoice = (node: AstNode): boolean =>
     node.type === 'BinaryExpr' && node.op === 'Or' && isLookup(node);
-  return hasFilter(select, isChoice) && findNode(select, isUnordered) !== undefined;
+  return hasFilter(select, isChoice) && takesFileOrder(select);
 }
 
 /** After the groups are merged, such a key has lost the affinity that keeps SQLite from converting it. */
@@ -81,7 +79,14 @@ function hasFilter(select: Select, test: (node: AstNode) => boolean): boolean {
   return findNode(select, filters) !== undefined;
 }
 
-function isUnordered(node: AstNode): boolean {
-  if (!isCall(node) || !orderDependent.test(functionName(node))) return false;
-  return !findNode(node, ({ type }) => type === 'SortedColumn');
+/** Whether a function depends on the order of its rows, which no ORDER BY of a subquery or a named window may give. */
+function takesFileOrder(select: Select): boolean {
+  const sorts = (node: AstNode): boolean => !!findNode(node, ({ type }) => type === 'SortedColumn');
+  const givesOrder = (node: AstNode): boolean =>
+    node.type === 'Select'
+      ? node !== select && node.orderBy !== undefined
+      : node.type === 'SelectFrom' && (node.windowClause ?? []).some(sorts);
+  const isUnordered = (node: AstNode): boolean =>
+    isCall(node) && orderDependent.test(functionName(node)) && !sorts(node);
+  return !findNode(select, givesOrder) && !!findNode(select, isUnordered);
 }

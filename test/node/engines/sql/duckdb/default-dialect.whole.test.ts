@@ -108,6 +108,11 @@ test.each([
   ['select (select id from t)', true],
   ['select id, (select b.city from t b where b.zip = a.zip) from t a', true],
   ['select group_concat(id order by id) from t where id = 3 or id = 1', false],
+  [
+    'select rank() over w, lag(id) over w from t where id = 3 or id = 1 window w as (order by id)',
+    false,
+  ],
+  ['select group_concat(id) from (select id from t where id = 3 or id = 1 order by id)', false],
   ['select group_concat(id) from t where id > 2 or id = 1', false],
   ['select id, city, day, count(*) from t group by id', false],
   ['select a.*, count(*) from t a join t b on a.zip = b.zip group by a.id', false],
