@@ -82,7 +82,9 @@ function withChangesOf09(value: any): unknown {
   const { data } = value.documents.at(-1) ?? {};
   const isApply = value.words[1] === 'apply' && !value.words.includes('--refusals');
   const hasFailed = data?.verdict === 'failure-proved' || (isApply && data?.refused > 0);
-  return hasFailed ? { ...value, exitCode: 8 } : value;
+  if (!hasFailed) return value;
+  value.documents.at(-1).success = false;
+  return { ...value, exitCode: 8 };
 }
 
 export function writeSurface(fixture: string, surface: Surface): void {
