@@ -33,6 +33,10 @@ class BlockAgeTest(unittest.TestCase):
         self.assertIsNotNone(self.ages.why_stale(940_000, SYNCED, 30_000))
         self.assertIn("not current", self.ages.why_stale(940_000, {"sync": "syncing"}) or "")
 
+    def test_a_chain_that_is_catching_up_is_named_instead_of_the_clock(self) -> None:
+        status = SYNCED | {"rules": 5, "catchUp": {"behindMs": 1_000_000}}
+        self.assertIn("catching up", self.ages.why_stale(0, status) or "")
+
     def test_the_chain_must_keep_pace_with_a_clock_that_is_behind(self) -> None:
         self.assertIsNone(self.why(1_060))
         self.wait(25)

@@ -52,7 +52,7 @@ export function sightingAfter(last: BlockSighting | null, timeMs: number): Block
 
 /** What a node says about itself. Only `slow-chain` is in its favor: chain time lags, but blocks are current. */
 export type NodeState =
-  | { readonly kind: 'unknown' | 'synced' | 'slow-chain' }
+  | { readonly kind: 'unknown' | 'synced' | 'catching-up' | 'slow-chain' }
   | { readonly kind: 'syncing' | 'stalled'; readonly code: string };
 
 /** @param maxAgeMs - A limit that the caller has chosen gets no slack for the clock. */
@@ -82,6 +82,8 @@ function forgivenMs(offMs: number, node: NodeState): number {
 
 function causeText(node: NodeState, isByClock: boolean): string {
   if ('code' in node) return `, and reports that it is not current (${node.code})`;
+  if (node.kind === 'catching-up')
+    return ', because chain time is catching up after an outage; to read meanwhile, raise --max-age or maxAgeMs';
   if (!isByClock) return '';
   return node.kind === 'unknown'
     ? " by this computer's clock, so either the node is behind or that clock is ahead"

@@ -72,7 +72,8 @@ function stateOf(status: Status | null, trust: Judging['trust']): NodeState {
   if (sync !== 'synced') return { kind: sync, code: plainText(reason?.code ?? sync, 64) };
   const mayLag = isKnownVersion(rules) && !featuresOf(rules).timeJumps;
   const isTrusting = !trust || trust.kind === 'dev' || isDevGenesis(trust);
-  return { kind: mayLag && isTrusting ? 'slow-chain' : 'synced' };
+  if (mayLag && isTrusting) return { kind: 'slow-chain' };
+  return { kind: status.catchUp === undefined ? 'synced' : 'catching-up' };
 }
 
 export function latestReads(

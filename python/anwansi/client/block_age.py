@@ -59,6 +59,9 @@ class BlockAges:
         old = f"a block that is {max(elapsed_ms, off_ms) / 1_000:.0f} s old"
         if is_doubted:
             return f"{old}, and reports that it is not current ({code_in(status.get('reason'))})"
+        if status.get("catchUp"):
+            cause = "chain time is catching up after an outage"
+            return f"{old}, because {cause}; to read meanwhile, raise max_age_ms"
         if elapsed_ms >= limit_ms:
             return old
         return f"{old} by this computer's clock, so that clock is ahead or the node is behind"

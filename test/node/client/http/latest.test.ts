@@ -68,6 +68,15 @@ test.each([
   },
 );
 
+test('a chain that is catching up is named instead of the clock', async () => {
+  const catchUp = { behindMs: 3_600_000, remainingMs: null };
+  const own = { ...(await scene('synced', Response.error).client.status()), catchUp };
+  const read = Promise.resolve({ blockTimeMs: Date.now() - catchUp.behindMs });
+  await expect(currentRead({ url: 'a', status: async () => own }, read, {})).rejects.toThrow(
+    /old, because chain time is catching up .* --max-age/,
+  );
+});
+
 test('warns if a node that is behind does not know a machine', async () => {
   const { client, warnings } = scene('syncing', () => Response.json(problem, { status: 404 }));
   await expect(client.machine(key)).rejects.toMatchObject({ code: problem.code });
