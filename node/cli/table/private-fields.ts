@@ -112,7 +112,6 @@ export const hideOptions = {
 } as const;
 
 type HideValues = OptionValues<typeof hideOptions> & {
-  readonly id: string | undefined;
   readonly each: string | undefined;
   readonly edit: boolean;
   readonly dryRun: boolean;
@@ -173,8 +172,7 @@ export async function hiddenMessages(
   read: ReadMessages,
   options: RowFileOptions,
 ): Promise<readonly TableMessage[] | null> {
-  // Without a variant, a value that returns gets its earlier hash. A retry needs the same one.
-  const { id, variant = id, opening, dryRun } = values;
+  const { variant, opening, dryRun } = values;
   const fields = values.private.map(parsePrivateOption);
   const groupKey = values.groupKey === undefined ? null : await readGroupKey(values.groupKey);
   const lines = await readDiscreetly(read, options, dryRun);
