@@ -161,7 +161,8 @@ test('useLive tells null from an omitted input, and follows a new signal', async
   const echo = data.query(v.optional(v.nullable(v.string()), 'all'), (_, owner) => owner);
   const shop = await memoryTable(defineTable(data, { echo }), { program: null });
   type Given = [owner: null | undefined, signal: AbortSignal];
-  const [first, second] = [new AbortController(), new AbortController()];
+  const first = new AbortController();
+  const second = new AbortController();
   const use = ([owner, signal]: Given) => useLive(shop.echo.watch, owner, { signal });
   const view = await mount(use, [undefined, first.signal]);
   expect(view.now().value).toBe('all');

@@ -151,7 +151,8 @@ test('both clients read all events after an optional field is added', async () =
   await table.pay({ euros: 1 });
   const current = await install(payments('paid', { euros, note, flag }));
   await current.pay({ euros: 2, flag: true });
-  const [old, added] = [{ euros: 1 }, { euros: 2, flag: true }];
+  const old = { euros: 1 };
+  const added = { euros: 2, flag: true };
   expect((await table.$events.paid.read()).events).toMatchObject([
     { value: old },
     { value: added },

@@ -171,7 +171,8 @@ class History {
   }
 
   async edit(): Promise<void> {
-    const [id, account] = [this.pick(['a', 'd', 'e']), this.newAccount()];
+    const id = this.pick(['a', 'd', 'e']);
+    const account = this.newAccount();
     const key = `${this.installed.collection}:${id}`;
     const repair = await this.scene
       .edit({ [key]: storedForm(this.installed, account) })
@@ -294,7 +295,8 @@ class History {
 
   /** An old client gets the right value of each field that it knows, or an error. */
   async checkOldClient(): Promise<void> {
-    const [old, id] = [this.pick(this.revisions), this.pick(ids)];
+    const old = this.pick(this.revisions);
+    const id = this.pick(ids);
     const table = this.scene.clientOf(definitionFor(old));
     const read = await table.$rows[old.collection].get(id).catch((error: Untyped) => {
       if (old === this.installed || error.code === undefined) throw error;

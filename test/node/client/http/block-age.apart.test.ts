@@ -17,7 +17,8 @@ const step = fc.record({
 
 test('with a clock within a minute, new blocks are fresh, and the last one turns stale after 20 s', () => {
   const property = fc.property(fc.array(step), fc.boolean(), (steps, sleepsAtEnd) => {
-    let [trueMs, offMs] = [2 ** 41, 60_000];
+    let trueMs = 2 ** 41;
+    let offMs = 60_000;
     vi.setSystemTime(trueMs + offMs);
     let last = sightingAfter(null, trueMs);
     const pass = (ms: number, isAwake: boolean): void => {
