@@ -32,12 +32,16 @@ const run = (...words: string[]) =>
     );
   });
 
-test.each(['wordcount.receipt', 'failed.receipt', 'job.proof'])('%s', async (name) => {
+test.each([
+  ['wordcount.receipt', 0, 'verified'],
+  ['failed.receipt', 8, 'failure-proved'],
+  ['job.proof', 0, 'verified'],
+])('%s', async (name, exitCode, verdict) => {
   const words = [join(fixtures, name), '--trust', 'dev', '--json'];
   const [mine, full] = await Promise.all([run(...words), runWords([verify], ['verify', ...words])]);
-  expect(mine.code, mine.err).toBe(0);
+  expect(mine.code, mine.err).toBe(exitCode);
   expect(JSON.parse(mine.out)).toEqual(full.document);
-  expect(JSON.parse(mine.out).data.verdict).toBe('verified');
+  expect(JSON.parse(mine.out).data.verdict).toBe(verdict);
 });
 
 unpackRelease(directory);
