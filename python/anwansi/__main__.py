@@ -56,7 +56,7 @@ def _lines(report: Report) -> Iterator[str]:
     failure = failure_text(report.proved)
     yield report.verdict.upper().replace("-", " ") if failure is None else f"PROVED: {failure}"
     for finding in report.findings:
-        if finding.check != "row" or not report:
+        if finding.check != "row" or report.proved is None:
             yield f"  {finding.check:10} {finding.reason}"
     proved = report.proved
     if isinstance(proved, ProvedRange):

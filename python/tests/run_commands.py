@@ -20,7 +20,7 @@ def run(words: list[str]) -> dict[str, object]:
             code: object = main(words)
         except SystemExit as stop:
             code = stop.code
-    report = asdict(anwansi.verify(words[1], words[3])) if code == 0 else None
+    report = asdict(anwansi.verify(words[1], words[3])) if code in (0, 8) else None
     return {"exitCode": code, "text": output.getvalue(), "report": report}
 
 

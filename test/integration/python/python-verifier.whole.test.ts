@@ -119,16 +119,16 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
     const lines = proofs().map(({ name }) => ['verify', join(directory, name)]);
     expect(new Set(await compare(lines))).toEqual(new Set([5]));
     const asDev = lines.map((words) => [...words, '--trust', 'dev']);
-    expect(new Set(await compare(asDev))).toEqual(new Set([0]));
+    expect(new Set(await compare(asDev))).toEqual(new Set([0, 8]));
     const trusting = proofs().flatMap(({ trusts }, at) =>
       trusts.map((trust) => [...lines[at]!, '--trust', trust]),
     );
-    expect(new Set(await compare(trusting))).toEqual(new Set([0, 5]));
+    expect(new Set(await compare(trusting))).toEqual(new Set([0, 5, 8]));
   });
 
   test('verifies the proofs of a network with rules 7', async () => {
     const files = Object.entries(partScene(7).honest);
-    expect(new Set(await compare(withTrust(files)))).toEqual(new Set([0]));
+    expect(new Set(await compare(withTrust(files)))).toEqual(new Set([0, 8]));
   });
 
   test('agrees on altered copies of the released proofs', async () => {
@@ -156,7 +156,7 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
     const lines = (cases: readonly Named[]) =>
       withTrust(cases.filter(([, bytes]) => fileKindOf(bytes) !== 'table-history'));
     const honest = lines(scenes.flatMap((scene) => Object.entries(scene.honest)));
-    expect(new Set(await compare(honest))).toEqual(new Set([0]));
+    expect(new Set(await compare(honest))).toEqual(new Set([0, 8]));
     const forged = lines(scenes.flatMap((scene): readonly Named[] => scene.forged));
     expect(new Set(await compare(forged))).toEqual(new Set([4, 5]));
   });

@@ -119,7 +119,7 @@ test('nothing is sent if a value could stay plain, and no key is overwritten', a
     ['table apply trade offer --private price --private kind --opening unused', 'USAGE'],
     ['table apply trade offer --private price --opening deal.key', 'OUTPUT_EXISTS'],
     ['table apply trade offer --private price --group-key bid', 'GROUP_KEY_INVALID'],
-    ['table apply trade short.csv --private price --group-key deal.key', 'TABLE_FILE'],
+    ['table apply trade short.csv --private price --group-key deal.key', 'INPUT_LOSS'],
   ] as const)
     await expectError(line, code);
   expect(readFileSync(path('deal.key'), 'utf8')).toBe(key);

@@ -250,7 +250,7 @@ export const choices: Choice[] = [
   {
     name: 'accepting a row of totals',
     fields: ['--accept'],
-    expect: 'caution',
+    expect: 'shown',
     says: /is a total of rows above/,
     reports: changing(total, { tables: { costs: 'id,amount\na,5\nb,9\nTotal,14\n' } }),
   },
