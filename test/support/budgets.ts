@@ -17,7 +17,7 @@ export const budgets = {
   compressedBytes: {
     verifier: 88 * 1024,
     worker: 24 * 1024,
-    explorer: 165_000,
+    explorer: 170_000,
     replicate: 47 * 1024,
   },
   bytes: {

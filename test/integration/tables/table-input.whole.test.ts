@@ -151,7 +151,9 @@ test('a transition can be re-executed, and a record with a different outcome is 
   for (const number of [0, 1, 2, 3]) {
     const { receipt } = await tables.receipt('bank', number);
     writeFileSync(path('transition'), receipt);
-    const { out } = await done('verify transition --trust dev --reexecute 1');
+    const { out, exitCode } = await anwansi('verify transition --trust dev --reexecute 1');
+    // One transition has a refusal, and the last has failed.
+    expect(exitCode, out).toBe(number % 2 === 1 ? 8 : 0);
     expect(out).toContain('The whole transition was run again');
     const { proved } = auditTableProof(receipt, devTrust, { nowMs: Date.now() });
     if (proved?.kind === 'transition') records.push(proved.record);
@@ -193,7 +195,7 @@ test('the batch of a transition is compared with a file, regardless of its forma
     return anwansi('verify paid --trust dev --input batch.jsonl --reexecute 1');
   };
   expect(await withBatch(5, 6)).toMatchObject({
-    exitCode: 0,
+    exitCode: 8,
     out: expect.stringMatching(/\nbatch .*; the same as .*batch\.jsonl\n/),
   });
   expect(await withBatch(6, 5)).toMatchObject({
