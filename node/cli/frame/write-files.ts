@@ -1,8 +1,9 @@
 /** Writes output files, and detects problems before the work starts. */
 
 import { constants } from 'node:fs';
-import { access, lstat, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { access, lstat, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { secretRefusal } from '../../base/secret-file.ts';
 import { systemCode, systemReason } from '../../base/system-error.ts';
 import { CliError, exitCodes } from './error.ts';
 
@@ -12,26 +13,12 @@ export async function checkTarget(file: string): Promise<void> {
   await checkNotSecret(file);
 }
 
-const secretName = /\.(key|token|opening)$/;
-/** A seed, a group key, an API token, or a key of SSH or TLS. */
-const secretText =
-  /^(anwansi-group-\d+:|[\w-]+\.)?[0-9a-f]{64}\s*$|^-----BEGIN [A-Z ]*PRIVATE KEY/i;
-/** An RSA key of 16,384 bits has about 13 kB. */
-const secretBytesMax = 16 * 1024;
-
-/** A secret cannot be computed again, so no option replaces one. @throws CliError OUTPUT_EXISTS */
+/** @throws CliError OUTPUT_EXISTS */
 async function checkNotSecret(file: string): Promise<void> {
-  const found = await stat(file).catch(() => null);
-  if (!found?.isFile() || found.size === 0 || found.size > secretBytesMax) return;
-  // A digest looks like a seed, but only a secret is hidden from other users.
-  const text = (found.mode & 0o077) === 0 ? await readFile(file, 'utf8').catch(() => '') : '';
-  if (secretName.test(file) || secretText.test(text))
-    throw new CliError({
-      code: 'OUTPUT_EXISTS',
-      message: `${file} looks like a key or another secret, and was not changed`,
-      hint: 'Choose another name, or remove the file if you no longer need it.',
-      exitCode: exitCodes.usage,
-    });
+  const message = await secretRefusal(file);
+  if (message === null) return;
+  const hint = 'Choose another name, or remove the file if you no longer need it.';
+  throw new CliError({ code: 'OUTPUT_EXISTS', message, hint, exitCode: exitCodes.usage });
 }
 
 /** @throws CliError OUTPUT_UNWRITABLE */

@@ -4,6 +4,7 @@ import { access, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { valueBytesMax } from '../../../protocol/params.ts';
 import { makeFolder } from '../../base/folders.ts';
+import { secretRefusal } from '../../base/secret-file.ts';
 import { isMissing, systemCode, systemReason } from '../../base/system-error.ts';
 import { JobError } from '../../program/job-error.ts';
 import { digestOf, type FileSink, isPlainPath, type OutputFile, unwritten } from './files.ts';
@@ -33,7 +34,7 @@ function unwritable(folder: string, reason: string, cause?: Error): JobError {
 /**
  * Creates a sink that writes into a folder. It never follows links inside the folder, and it replaces
  * an existing file instead of writing into it.
- * @param replaces - Whether a file with different content may be replaced.
+ * @param replaces - Whether a file with different content may be replaced. A secret never is.
  * @throws JobError OUTPUT_UNWRITABLE
  */
 export async function folderSink(folder: string, replaces: boolean): Promise<FileSink> {
@@ -100,6 +101,7 @@ export async function folderSink(folder: string, replaces: boolean): Promise<Fil
         () => has(file),
         () => false,
       ),
-    write: async (file, bytes) => tried(() => write(file, bytes), String),
+    write: async (file, bytes) =>
+      (await secretRefusal(join(folder, file.place))) ?? tried(() => write(file, bytes), String),
   };
 }
