@@ -32,7 +32,7 @@ const advancedOptions = new Set(
   fault faulty fee-max first-sent fuel fuel-combine fuel-fold fuel-render head header-line key-file memory name nodes null ok-status quote
   next price-limit raw-strings renew replace rounds rows rules seal seed since source spare sql-version subtasks time timeout token-file unchecked upload
   apply:entry apply:group-key apply:in-pieces apply:opening apply:private apply:try-program apply:variant
-  get:allow-other-rows get:max-age verify:data verify:dialect verify:key verify:opening verify:param`.split(
+  get:allow-other-rows get:max-age log:max-age verify:data verify:dialect verify:key verify:opening verify:param`.split(
     /\s+/,
   ),
 );

@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises';
 import { hex } from '../../../protocol/bytes.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
+import { currentRead } from '../../client/http/latest.ts';
 import type { ManyRows } from '../../client/tables/read/many-rows.ts';
 import { checkNoOtherRows } from '../../client/tables/read/other-rows.ts';
 import { readByUserKeys } from '../../client/tables/read/user-keys.ts';
@@ -257,6 +258,7 @@ const log = defineCommand({
     ),
     receipt: fileOption('Output file for that receipt.'),
     ...outcomeOptions,
+    maxAge,
   },
   run: (context, values) =>
     withTables(context, values, 'read', async ({ tables, table, session }) => {
@@ -288,9 +290,10 @@ const log = defineCommand({
       }
       if (values.receipt !== undefined)
         throw usageError('--receipt is for one transition', 'Add --number N.');
-      const { data: transitions, ...freshness } = await latestList(
-        (page) => tables.log(table, page),
-        values.limit,
+      const { data: transitions, ...freshness } = await currentRead(
+        session.node,
+        latestList((page) => tables.log(table, page), values.limit),
+        session,
       );
       const admin = await readAdminChanges((page) => tables.changes(table, page), values.limit);
       context.output.note(adminLogNote(admin));
@@ -312,13 +315,15 @@ const list = defineCommand({
   options: {
     ...tableOptions,
     all: { kind: 'flag', describe: 'Include the tables of other accounts.' },
+    maxAge,
   },
   run: (context, values) =>
-    withTables(context, values, 'report', async ({ tables: account, genesis }) => {
+    withTables(context, values, 'report', async ({ tables: account, genesis, session }) => {
       const listOf = (creator?: Uint8Array) =>
         latestList((page) => account.list(creator, { ...page, limit: 100 }), listedCountMax);
-      const { data: all, ...freshness } = await listOf();
-      if (all.length === listedCountMax)
+      const { data: all, ...freshness } = await currentRead(session.node, listOf(), session);
+      const truncated = all.length === listedCountMax;
+      if (truncated)
         context.output.warn(
           `other accounts' tables after the first ${listedCountMax} are not listed`,
         );
@@ -337,7 +342,8 @@ const list = defineCommand({
         context.output.note(
           'Only tables that this account has created or co-owns are listed. Add --all for the others.',
         );
-      printResult(context, { tables, ...freshness }, lines.length === 0 ? ['no tables'] : lines);
+      const data = { tables, truncated, ...freshness };
+      printResult(context, data, lines.length === 0 ? ['no tables'] : lines);
     }),
 });
 

@@ -1,9 +1,12 @@
 // Goal: the commands share and seal a table, and its orders can be audited and run again.
 // Method: use the commands and the library over HTTP against four nodes in this process.
 
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { allCommands } from '../../../node/cli/commands.ts';
@@ -178,6 +181,29 @@ test('owners replace a table, including a row that was added between their appro
     [`${apply} none --edit --replace --expect 3`, 5, 'approval 1 of 2'],
     [`${apply} none --edit --replace --expect 3 --account dev1`, 0, '0 rows'],
   ]);
+});
+
+test('the list of tables and the log fail if their block is old, unless --max-age allows it', async () => {
+  await tables.create('listed', { rows });
+  const anHourAgo = `"blockTimeMs":${Date.now() - 3_600_000}`;
+  const behind = createServer(async ({ url }, response) => {
+    const answer = await fetch(new URL(url!, network.url));
+    const type = answer.headers.get('content-type')!;
+    const body = Buffer.from(await answer.arrayBuffer());
+    response.writeHead(answer.status, { 'content-type': type });
+    response.end(type.includes('json') ? `${body}`.replace(/"blockTimeMs":\d+/, anHourAgo) : body);
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void behind.close());
+  await once(behind, 'listening');
+  const api = `http://127.0.0.1:${(behind.address() as AddressInfo).port}`;
+  const place = { directory, environment: { HOME: directory } };
+  for (const line of ['table list', 'table log listed']) {
+    const run = (options: string) =>
+      runWords(tableCommands, `${line} ${options}`.split(' '), place);
+    const refused = await run(`--api ${api}`);
+    expect([refused.out, refused.err]).toEqual(['', expect.stringContaining('CLIENT_NODE_BEHIND')]);
+    expect((await run(`--api ${api} --max-age 2h`)).exitCode).toBe(0);
+  }
 });
 
 test('a saved trust file of another network stops every command that verifies', async () => {
