@@ -15,7 +15,9 @@ import {
 import { localNode } from '../../../../node/embedded/local-node.ts';
 import { threadExecutor } from '../../../../node/sandbox/executor/thread.ts';
 import type { AnwansiNode } from '../../../../node/validator/runtime/node-interface.ts';
+import { packForm } from '../../../../protocol/input/form.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
+import { defaultManifest, packProgram } from '../../../../protocol/wasm/manifest.ts';
 import { bundle } from '../../../fixtures/browser/document.ts';
 import { op, program } from '../../../fixtures/programs/assemble.ts';
 import { testApi } from '../../../support/nodes/api.ts';
@@ -98,6 +100,19 @@ test('rejects an invalid job, or one that is certain to fail, without submitting
     await expect(eventsOf(settings)).rejects.toMatchObject(error);
   expect(asked).not.toContain('POST /v1/jobs');
   expect(asked, 'the last one was tried here').toContain('POST /v1/blobs');
+});
+
+test('refuses a result that depends on the cut, unless the input is one item', async () => {
+  // The result of this program is its first item.
+  const firstItem = packProgram(program({}, [], { memory: [1, 64, 64] }), defaultManifest);
+  const lines = (count: number): JobRequest => ({
+    program: packForm(firstItem, { kind: 'lines' }),
+    input: new TextEncoder().encode(`${'a'.repeat(99)}\n`.repeat(count)),
+  });
+  asked.length = 0;
+  await expect(eventsOf(lines(12_000))).rejects.toMatchObject({ code: 'PROGRAM_CUT_DEPENDENT' });
+  expect(asked).not.toContain('POST /v1/jobs');
+  expect((await eventsOf(lines(100))).at(-1)).toMatchObject({ verdict: 'verified' });
 });
 
 test('returns promptly if the caller stops iterating or aborts', async () => {
