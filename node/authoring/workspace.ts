@@ -11,7 +11,7 @@ import { sharedAmongWorkers } from '../client/preflight/expected-workers.ts';
 import { chooseLimits } from '../client/preflight/fuel-limits.ts';
 import { type Items, noItems } from '../client/preflight/laws/runner.ts';
 import { type PaidTerms, paidTerms } from '../client/preflight/paid-combines.ts';
-import { newJobInput } from '../engines/reader/program-input.ts';
+import { newJobInput } from '../engines/reader/new-job-input.ts';
 import { ClientError } from '../program/error.ts';
 import { folderFiles } from '../program/files.ts';
 import { findFiles } from '../program/find-files.ts';

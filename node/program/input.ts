@@ -9,7 +9,7 @@ import {
   isTableForm,
   programForm,
 } from '../../protocol/input/form.ts';
-import { InputReader, linesOfFile } from '../../protocol/input/input.ts';
+import { InputReader, linesOfFile, type TableWatcher } from '../../protocol/input/input.ts';
 import { decompressedPath } from '../../protocol/input/numbered.ts';
 import { itemBytesMax, itemCountMax, parameterBytesMax } from '../../protocol/params.ts';
 import { programManifest } from '../../protocol/wasm/manifest.ts';
@@ -144,7 +144,11 @@ type FormSummary = {
   readonly parameters: string | null;
 };
 
-function formCutter(files: readonly InputFile[], job: InputOf): FileCutter<FormSummary> {
+export function formCutter(
+  files: readonly InputFile[],
+  job: InputOf,
+  watch?: (file: InputFile) => TableWatcher,
+): FileCutter<FormSummary> {
   const form = programForm(job.program);
   const isReformed = form.kind !== 'bytes';
   const named = ({ path }: InputFile) => (files.length > 1 ? path : undefined);
@@ -157,7 +161,7 @@ function formCutter(files: readonly InputFile[], job: InputOf): FileCutter<FormS
     isNumbered: false,
     context: () => '',
     cut: async (file, keep) => {
-      const reader = new InputReader(job.program, job.parameters);
+      const reader = new InputReader(job.program, job.parameters, watch?.(file));
       let lines = 0;
       const keepAll = async (items: readonly Uint8Array[]): Promise<boolean> => {
         for (const item of items) {

@@ -54,6 +54,12 @@ import { lineEnds, TextReader } from './text.ts';
 
 const nothing = new Uint8Array(0);
 
+/** Inspects the records of a table before any is left out. It may throw, but changes no item. */
+export type TableWatcher = {
+  push(records: Uint8Array, layout: TableLayout): void;
+  finish(table: TableReader, filter: RecordFilter, isUnterminated: boolean): void;
+};
+
 /** Reads an input for a program, in chunks of any size. */
 export class InputReader {
   readonly #form: InputForm;
@@ -61,12 +67,13 @@ export class InputReader {
   readonly #text: TextReader | null;
   readonly #table: TableReader | null;
   readonly #given: Uint8Array;
+  readonly #watcher: TableWatcher | undefined;
   /** Set once the first records of a table have been read. */
   #layout: ReturnType<typeof tableLayout> | null = null;
   #filter: RecordFilter | null = null;
   #header: RowHeader | null = null;
-  /** Whether the text so far is empty, and whether it ends with a newline. */
-  #isEmpty = true;
+  /** The last byte of the text so far, and whether the data that was cut ends with a newline. */
+  #lastByte: number | undefined;
   #endsLine = true;
   /** Number of items so far, and their total size without header rows. */
   #count = 0;
@@ -76,7 +83,7 @@ export class InputReader {
    * @param parameters - The JSON text of the job's parameters.
    * @throws {@link ProgramError} PROGRAM_MANIFEST
    */
-  constructor(program: Uint8Array, parameters: Uint8Array) {
+  constructor(program: Uint8Array, parameters: Uint8Array, watcher?: TableWatcher) {
     const form = programForm(program);
     const { kind } = form;
     const { cut } = programManifest(program);
@@ -94,6 +101,7 @@ export class InputReader {
     this.#form = form;
     this.#cutter = new Cutter(cut, kind !== 'bytes' && kind !== 'text');
     this.#given = parameters;
+    this.#watcher = watcher;
     this.#text = kind === 'bytes' ? null : new TextReader();
     const choose: CellChoice = (head) => this.#choose(head);
     const cells = kind === 'rows' || kind === 'series' ? choose : this.#numberCells();
@@ -103,14 +111,15 @@ export class InputReader {
   /** The items that a chunk completes. @throws {@link InputError} */
   push(chunk: Uint8Array): Uint8Array[] {
     const text = this.#text === null ? chunk : this.#text.push(chunk);
-    this.#isEmpty &&= text.length === 0;
+    this.#lastByte = text.at(-1) ?? this.#lastByte;
     return this.#cut(this.#table === null ? text : this.#data(this.#table.push(text)));
   }
 
   /** The last items. @throws {@link InputError} */
   finish(): Uint8Array[] {
     const text = this.#text === null ? nothing : this.#text.finish();
-    if (text.length === 0 && this.#isEmpty) return [];
+    const lastByte = text.at(-1) ?? this.#lastByte;
+    if (lastByte === undefined) return [];
     const table = this.#table;
     const rest = table === null ? text : this.#data(concatBytes(table.push(text), table.finish()));
     this.#filter?.finish();
@@ -123,6 +132,7 @@ export class InputReader {
     if (this.#form.kind === 'numbers' || isColumnForm(this.#form)) this.#check(table!);
     if (this.#form.kind === 'rows' && this.#count === 0)
       throw new InputError({ code: 'INPUT_HEADER', reason: `no rows of data: ${this.reading()}` });
+    if (this.#filter !== null) this.#watcher?.finish(table!, this.#filter, lastByte !== lineFeed);
     return items;
   }
 
@@ -205,6 +215,7 @@ export class InputReader {
         keepsTotals: false,
       });
     }
+    this.#watcher?.push(records, this.#layout!);
     return this.#filter.push(records);
   }
 
@@ -398,7 +409,7 @@ export function linesOfFile(item: Uint8Array, form: InputForm): number {
 }
 
 /** The value of a parameter; undefined if the text is not a JSON object. */
-function givenValue(parameters: string, name: string): unknown {
+export function givenValue(parameters: string, name: string): unknown {
   const given = tryOrNull(() => parseJson(parameters));
   return (given as Readonly<Record<string, unknown>> | null)?.[name];
 }

@@ -247,7 +247,7 @@ export function headerWidth({ rows, header }: TableLayout): number {
 }
 
 /** The columns to sum: the program's numeric columns first, then the table's other numeric columns. */
-function summedColumns(layout: TableLayout, plain: RecordRule['plain']): SummedColumn[] {
+export function summedColumns(layout: TableLayout, plain: RecordRule['plain']): SummedColumn[] {
   const columns = [...new Set([...(plain === 'all' ? [] : plain), ...layout.numeric])];
   return columns
     .slice(0, summedCountMax)

@@ -2,7 +2,7 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import type { JobState } from '../../../protocol/ledger/job-record.ts';
-import { newJobInput } from '../../engines/reader/program-input.ts';
+import { newJobInput } from '../../engines/reader/new-job-input.ts';
 import { admittedProgram } from '../../program/admitted.ts';
 import { type InputData, memoryFile } from '../../program/input.ts';
 import type { EngineWork } from './arrangement.ts';

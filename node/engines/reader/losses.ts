@@ -26,6 +26,11 @@ export type LossOptions = {
 
 /** @param text - What was found and where, and how to correct the file. */
 export type ReportLoss = (kind: LossKind, text: string) => void;
+/** Receives the description of each loss, with the path of its file. */
+export type OnLoss = (text: string) => void;
+
+export const shortRowText = (line: number): string =>
+  `the last row, in line ${line}, has fewer cells than the header row, so the file is cut off or ends with a footnote: get the whole file, or delete that line`;
 
 export function acceptAdvice(kind: LossKind): string {
   return `${consequences[kind]}, add --accept ${kind}`;
@@ -49,8 +54,10 @@ export function lossCheck(
   path: string,
   accept: LossOptions['accept'],
   note: (text: string) => void,
+  onLoss?: OnLoss,
 ): ReportLoss {
   return (kind, text) => {
+    onLoss?.(`${path}: ${text}`);
     if (accept === undefined) note(text);
     else if (!accept.includes(kind))
       throw new SqlError('INPUT_LOSS', `${path}: ${text}; ${acceptAdvice(kind)}`);

@@ -18,8 +18,3 @@ export async function programInput(
   const { typedRowsInput } = await import('./program-rows.ts');
   return typedRowsInput(files, form.columns ?? {}, { typedCells, stopsAtLoss });
 }
-
-/** The input of a job that has not run yet. Reading it stops at a loss that its parameters do not accept. */
-export function newJobInput(program: Uint8Array, files: readonly InputFile[]): Promise<JobInput> {
-  return programInput(program, files, true, true);
-}

@@ -25,7 +25,7 @@ import { settleDecimalSigns } from './decimal-sign.ts';
 import { decoded } from './decode.ts';
 import { jsonRows, jsonTestBytes, startsLikeJson } from './json.ts';
 import { surveyText } from './kernel.ts';
-import { type LossOptions, lossCheck } from './losses.ts';
+import { type LossOptions, lossCheck, type OnLoss } from './losses.ts';
 import { narrowed } from './narrow.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
@@ -49,6 +49,7 @@ export type FileRequest = Pick<InputOf, 'signal' | 'onRead'> &
     readonly expected?: readonly string[];
     /** Receives the line or row number of each row, before the chunk that contains it. */
     readonly onRow?: (position: number) => void;
+    readonly onLoss?: OnLoss;
   };
 
 /** `columns` and `notes` are complete once `rows` has ended. */
@@ -68,7 +69,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
   const columns = new FileColumns(path, layout, options, pathColumns(file, named));
   const notes: string[] = [];
   const note = (text: string): void => void notes.push(`${path}: ${text}`);
-  const lose = lossCheck(path, request.accept, note);
+  const lose = lossCheck(path, request.accept, note, request.onLoss);
   const isNeeded = (index: number): boolean =>
     request.isProjected !== true || named.has(nameKey(columns.names.all[index]!));
   const source: FormatContext = {

@@ -2,15 +2,17 @@
  * Finds rows of totals among the records of delimited text or of a sheet.
  *
  * Comparing each row with the sums above it triples the reading time, so only the start of a large file
- * gets that test. The last rows of every file get a second one, which also finds rounded totals and means.
+ * gets that test, and `subtotals.ts` searches the rest.
+ * The last rows of every file get a second one, which also finds rounded totals and means.
  */
 import { joinBytes, lineFeed } from '../../../protocol/bytes.ts';
 import { shownCells, type TableLayout } from '../../../protocol/input/header-row.ts';
-import { RecordFilter } from '../../../protocol/input/records.ts';
+import { RecordFilter, summedColumns } from '../../../protocol/input/records.ts';
 import { rowLabels } from '../../../protocol/input/totals.ts';
 import { plainNumber, readNumber } from './cells/numbers.ts';
 import type { CsvReading } from './csv/scanner.ts';
 import { splitRows } from './rows.ts';
+import { SubtotalSearch } from './subtotals.ts';
 
 /** A file up to this size is summed from start to end. */
 const wholeBytesMax = 2 * 1024 * 1024;
@@ -31,6 +33,7 @@ type RecordCells = readonly string[];
 export class TotalsSearch {
   readonly #layout: TableLayout;
   readonly #request: TotalsRequest;
+  readonly #subtotals: SubtotalSearch;
   readonly #head: Uint8Array[] = [];
   #tail: Uint8Array = new Uint8Array();
   #bytes = 0;
@@ -38,15 +41,19 @@ export class TotalsSearch {
   constructor(layout: TableLayout, request: TotalsRequest) {
     this.#layout = layout;
     this.#request = request;
+    this.#subtotals = new SubtotalSearch(summedColumns(layout, []));
   }
 
   /** Takes whole records. */
   push(records: Uint8Array): void {
     if (this.#bytes <= wholeBytesMax) this.#head.push(records);
     this.#bytes += records.length;
-    const all = records.length > sampleBytes ? records : joinBytes([this.#tail, records]);
-    const extra = all.length - sampleBytes;
-    this.#tail = all.subarray(extra > 0 ? all.lastIndexOf(lineFeed, extra) + 1 : 0);
+    this.#subtotals.push(records, (start, end) => {
+      const above = splitRows(tailAfter(this.#tail, records.subarray(0, start)));
+      const [row] = splitRows(records.subarray(start, end + 1));
+      return summedCells(row!, above).some(({ value, size }) => Math.abs(value) > size);
+    });
+    this.#tail = tailAfter(this.#tail, records);
   }
 
   /** @param placed - Adapts a text that begins with a line number. @throws SqlError INPUT_LOSS */
@@ -62,9 +69,11 @@ export class TotalsSearch {
     for (const { kind, text } of findings)
       if (kind === 'total') lose('totals', placed(text));
       else note(placed(text));
-    const last = findings.some(({ kind }) => kind === 'total') ? null : this.#finalTotal(whole);
-    if (last === null) return;
-    const text = `the row "${shownCells(last)}" at the end looks like a total of the rows above: delete it from the file`;
+    if (findings.some(({ kind }) => kind === 'total')) return;
+    const subtotal = whole === null ? this.#subtotals.finish() : null;
+    const row = subtotal === null ? this.#finalTotal(whole) : splitRows(subtotal)[0]!;
+    if (row === null) return;
+    const text = `the row "${shownCells(row)}" ${subtotal ? '' : 'at the end '}looks like a total of the rows above: delete it from the file`;
     lose('totals', placed(text));
   }
 
@@ -93,8 +102,15 @@ export class TotalsSearch {
   }
 }
 
-/** A number, with the sum and the count of the numbers above it. */
-type Summed = { readonly value: number; readonly sum: number; readonly count: number };
+/** The last records, once `records` follow `tail`. */
+function tailAfter(tail: Uint8Array, records: Uint8Array): Uint8Array {
+  const all = records.length > sampleBytes ? records : joinBytes([tail, records]);
+  const extra = all.length - sampleBytes;
+  return all.subarray(extra > 0 ? all.lastIndexOf(lineFeed, extra) + 1 : 0);
+}
+
+/** A number, with the sum, the sum of the absolute values, and the count of the numbers above it. */
+type Summed = Readonly<Record<'value' | 'sum' | 'size' | 'count', number>>;
 
 /** Tries both decimal separators, and leaves out what matches by chance, such as zeros and row numbers. */
 function summedCells(row: RecordCells, above: readonly RecordCells[]): readonly Summed[] {
@@ -104,8 +120,9 @@ function summedCells(row: RecordCells, above: readonly RecordCells[]): readonly 
       if (!value) return [];
       const values = above.flatMap((cells) => amountOf(cells[column], sign) ?? []);
       const sum = values.reduce((all, one) => all + one, 0);
+      const size = values.reduce((all, one) => all + Math.abs(one), 0);
       const isChance = values.length < 2 || value === values.at(-1)! + 1;
-      return isChance ? [] : { value, sum, count: values.length };
+      return isChance ? [] : { value, sum, size, count: values.length };
     }),
   );
 }

@@ -76,6 +76,8 @@ export type QueryTableReader<Found = unknown> = {
     keep: KeepRows,
   ): Promise<{ readonly columns: Found; readonly notes: readonly string[] }>;
   add(columns: Found): void;
+  /** The losses in the files that were cut so far. */
+  readonly losses: readonly string[];
   readonly table: () => Omit<SqlTable, 'name'>;
   /** Whether the rows lack columns that the query does not name. */
   readonly isPartial?: () => boolean;
@@ -117,7 +119,9 @@ export function tableReader(
   const { changedValues } = readerFeatures(versions);
   let isPartial = false;
   let lastFile: FileWithWarnings | undefined;
+  const losses: string[] = [];
   return {
+    losses,
     isPartial: () => isPartial,
     form: [`sql-${versions.reader}`, options, isProjected ? [...named] : null, accept],
     context: (file) => JSON.stringify([table.layout(), pathColumns(file, named)]),
@@ -127,6 +131,7 @@ export function tableReader(
         ...job,
         options,
         accept,
+        onLoss: (text) => losses.push(text),
         named,
         isProjected,
         typedCells: readerFeatures(versions).typedCells,

@@ -48,7 +48,7 @@ export type VersionedQuery = SqlVersions &
 export function openReader(request: VersionedQuery, table?: string): QueryTableReader {
   const { query, options } = request;
   if (readerFeatures(request).typedColumns) return tableReader(query, options, request, table);
-  if (knownOptions(options, request) !== null) return firstReader(options as TableOptions);
+  if (knownOptions(options, request) !== null) return firstReader(options as TableOptions, request);
   throw new SqlError(
     'SQL_UNSUPPORTED',
     'this run uses the engine of version 0.2, whose reader has only --header-line, --decimal and three types: start a new --since file, or pass the current engine',

@@ -162,10 +162,11 @@ function checkCells(
   const read = tables.flatMap(({ name, match }) =>
     match ? [{ name, ...match.read.reader.table(), ...match }] : [],
   );
+  const losses = fewNotes(read.flatMap((one) => one.read.reader.losses));
   try {
     // An option may name a column of a table that the reader did not give.
     const warnings = checkColumns(uses, read, read.length === tables.length ? options : {});
-    return { findings: [], warnings, cautions: warnings.map(commandCaution) };
+    return { findings: [], warnings, cautions: [...losses, ...warnings].map(commandCaution) };
   } catch (error) {
     if (!(error instanceof SqlError)) throw error;
     return refused(

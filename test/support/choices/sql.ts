@@ -10,6 +10,7 @@ type Scene = Submission & { readonly files?: Texts };
 
 const income = 'id,amount\n1,100\n2,250\n';
 const costs = 'id,amount\n1,900\n2,400\n';
+const costsWithTotal = 'id,amount\na,5\nb,9\nTotal,14\n';
 const profit: Scene = {
   form: 'sorted',
   query: 'select sum(income.amount - costs.amount) from income join costs using (id)',
@@ -250,9 +251,16 @@ export const choices: Choice[] = [
   {
     name: 'accepting a row of totals',
     fields: ['--accept'],
-    expect: 'shown',
+    expect: 'caution',
     says: /is a total of rows above/,
-    reports: changing(total, { tables: { costs: 'id,amount\na,5\nb,9\nTotal,14\n' } }),
+    reports: changing(total, { tables: { costs: costsWithTotal } }),
+  },
+  {
+    name: 'accepting a row of totals in a joined table',
+    fields: ['--accept'],
+    expect: 'caution',
+    says: /is a total of rows above/,
+    reports: changing(profit, { tables: { income, costs: costsWithTotal } }),
   },
   {
     name: 'a plan of another query',

@@ -16,7 +16,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { isTableForm, programForm } from '../../../../protocol/input/form.ts';
 import { readBundle } from '../../../../protocol/receipt/job/bundle.ts';
-import { newJobInput } from '../../../engines/reader/program-input.ts';
+import { newJobInput } from '../../../engines/reader/new-job-input.ts';
 import { admittedProgram } from '../../../program/admitted.ts';
 import { builtBy, claimsSameSource } from '../../../program/build-hint.ts';
 import { ClientError } from '../../../program/error.ts';

@@ -5,7 +5,7 @@ import { SqlError } from '../../../base/sql-error.ts';
 import { CellCounter } from '../cell-counter.ts';
 import type { FileColumns } from '../columns.ts';
 import { locateCells } from '../kernel.ts';
-import type { ReportLoss } from '../losses.ts';
+import { type ReportLoss, shortRowText } from '../losses.ts';
 import { completeBytes } from '../narrow.ts';
 import type { ReadOptions } from '../options.ts';
 import { decodeText, hasByte, splitRows } from '../rows.ts';
@@ -113,10 +113,7 @@ export class RecordScanner {
     const isFootnote = last?.cellCount === 1 && this.#remarks.get(fewerCells)!.count === 1;
     if (last !== null && (isUnterminated || isFootnote)) {
       if (--this.#remarks.get(fewerCells)!.count === 0) this.#remarks.delete(fewerCells);
-      this.#reading.lose(
-        'short-row',
-        `the last row, in line ${last.line}, has fewer cells than the header row, so the file is cut off or ends with a footnote: get the whole file, or delete that line`,
-      );
+      this.#reading.lose('short-row', shortRowText(last.line));
     }
     for (const [what, { line, count }] of this.#remarks)
       this.#reading.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);

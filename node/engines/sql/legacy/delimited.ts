@@ -4,6 +4,8 @@ import { joinBytes, lineFeed, sameBytes, utf8 } from '../../../../protocol/bytes
 import { type DecimalSign, readDecimal } from '../../../../protocol/input/decimal.ts';
 import { shownCells } from '../../../../protocol/input/header-row.ts';
 import { SqlError } from '../../../base/sql-error.ts';
+import { shortRowText } from '../../reader/losses.ts';
+import { TotalsSearch } from '../../reader/totals.ts';
 import { type ColumnTally, fits64Bits, missingWord, type NamedCell } from './columns.ts';
 import {
   filledCount,
@@ -53,6 +55,9 @@ class RowScanner {
   #doubtful: NamedCell | null = null;
   readonly #hasCommaCells: boolean;
   #header: Uint8Array | null = null;
+  readonly #totals: TotalsSearch;
+  /** The last row that has too few cells. */
+  #shortRow: { readonly index: number; readonly line: number } | null = null;
   readonly #odd = new Map<string, { readonly line: number; count: number }>();
 
   constructor(walk: RecordWalk, options: SourceOptions) {
@@ -62,6 +67,7 @@ class RowScanner {
     const data = layout.rows.slice(layout.dataFrom);
     this.#options = options;
     this.#walk = walk;
+    this.#totals = new TotalsSearch(layout, { ...options, receiver: 'query' });
     this.#places = columns.placesOf(names);
     this.#tallies = this.#places.map((place) => columns.all[place]!);
     this.#isNumeric = this.#tallies.map(({ given }, at) =>
@@ -87,6 +93,7 @@ class RowScanner {
   push(records: Uint8Array): Uint8Array {
     const parts: Uint8Array[] = [];
     let kept = 0;
+    this.#totals.push(records);
     this.#walk.forEach(records, (start) => {
       const isPlain = this.#walk.index >= this.#walk.layout.dataFrom && !this.#isRebuilt;
       let end = isPlain ? this.#scan(records, start) : -1;
@@ -108,7 +115,9 @@ class RowScanner {
     columns.noteSigns(doubtful, this.#sign === ',');
     if (doubtful !== null && this.#hasSemicolons)
       note(`${doubtful.text} is read with three decimals; if it has none, add --decimal comma`);
-    for (const text of this.#walk.finish()) note(text);
+    this.#totals.finish();
+    if (this.#walk.isUnterminated && this.#shortRow?.index === this.#walk.index - 1)
+      this.#options.lose('short-row', shortRowText(this.#shortRow.line));
     for (const [what, { line, count }] of this.#odd)
       this.#options.note(`line ${line}${count > 1 ? ` (and ${count - 1} more)` : ''} ${what}`);
   }
@@ -189,8 +198,10 @@ class RowScanner {
       return this.#noted('repeats the header row and is skipped');
     if (filled > width)
       throw new SqlError('SQL_CELL', `${this.#place()} ${tooManyCells(filled, width)}`);
-    if (cells.length < width)
+    if (cells.length < width) {
       this.#noted('has fewer cells than the header row; the missing cells are NULL');
+      this.#shortRow = { index: this.#walk.index, line: this.#walk.line };
+    }
     const row: string[] = [];
     for (const [at, place] of this.#places.entries()) {
       const cell = cells[at] ?? '';

@@ -16,6 +16,7 @@ import { peeked, unpacked } from '../../../program/decompress.ts';
 import { counted, type InputFile, type InputOf, naming } from '../../../program/input.ts';
 import { decoded } from '../../reader/decode.ts';
 import { jsonTestBytes, startsLikeJson } from '../../reader/json.ts';
+import { type LossOptions, lossCheck } from '../../reader/losses.ts';
 import { cutItems } from '../../reader/rows.ts';
 import { dataFiles } from '../match-files.ts';
 import type { SqlType } from '../table.ts';
@@ -30,10 +31,15 @@ export type TableOptions = Pick<SourceOptions, 'headerLine' | 'decimal'> & {
   readonly types?: Readonly<Record<string, SqlType>> | undefined;
 };
 
-export function firstReader(options: TableOptions): QueryTableReader<SavedColumns> {
+export function firstReader(
+  options: TableOptions,
+  { accept }: LossOptions = {},
+): QueryTableReader<SavedColumns> {
+  const losses: string[] = [];
   const columns = new Columns(options.types ?? {});
   return {
-    form: ['sql', options],
+    losses,
+    form: ['sql', options, accept],
     context: () => JSON.stringify(columns.layout()),
     select: (found) => {
       const files = dataFiles(found);
@@ -42,7 +48,11 @@ export function firstReader(options: TableOptions): QueryTableReader<SavedColumn
     cut: async (file, job, keep) => {
       const own = new Columns(options.types ?? {});
       own.add(columns.layout());
-      const notes = await readTableFile(file, own, options, job, (item) =>
+      const { path } = file;
+      const notes: string[] = [];
+      const note = (text: string): void => void notes.push(`${path}: ${text}`);
+      const lose = lossCheck(path, accept, note, (text) => losses.push(text));
+      await readTableFile(file, { ...options, path, columns: own, note, lose }, job, (item) =>
         keep(
           item,
           own.all.map(({ name }) => name),
@@ -61,20 +71,17 @@ export function firstReader(options: TableOptions): QueryTableReader<SavedColumn
   };
 }
 
-/** Reads the next file of a table. Returns its notes. */
+/** Reads the next file of a table. */
 async function readTableFile(
   file: InputFile,
-  columns: Columns,
-  options: TableOptions,
+  options: SourceOptions,
   job: Pick<InputOf, 'signal' | 'onRead'>,
   keep: (item: Uint8Array) => Promise<unknown>,
-): Promise<readonly string[]> {
-  const { path } = file;
-  const notes: string[] = [];
-  const note = (text: string): void => void notes.push(`${path}: ${text}`);
+): Promise<void> {
+  const { path, columns, note } = options;
   const known = columns.all.length;
   await naming(path, async () => {
-    for await (const item of cutItems(rowsOf(file, { ...options, path, columns, note }, job))) {
+    for await (const item of cutItems(rowsOf(file, options, job))) {
       job.signal?.throwIfAborted();
       await keep(item);
     }
@@ -83,7 +90,6 @@ async function readTableFile(
     note(
       `the files before it have no column ${JSON.stringify(columns.all[known]!.name)}; it is NULL in their rows`,
     );
-  return notes;
 }
 
 async function* rowsOf(

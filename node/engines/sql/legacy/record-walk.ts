@@ -1,12 +1,11 @@
 /** Walks over the records of delimited text. */
 
+import { lineFeed } from '../../../../protocol/bytes.ts';
 import { escapedLineEnds, TableReader } from '../../../../protocol/input/csv.ts';
 import { type TableLayout, tableLayout } from '../../../../protocol/input/header-row.ts';
-import { headerWidth, RecordFilter } from '../../../../protocol/input/records.ts';
+import { headerWidth } from '../../../../protocol/input/records.ts';
 
 const backslash = 92;
-/** Total rows occur in spreadsheets, which are small. Looking for them triples the reading time. */
-const totalsBytesMax = 2 * 1024 * 1024;
 
 export type WalkOptions = {
   /** The line of the header row; 0 for none, null to detect it. */
@@ -24,8 +23,13 @@ export async function* recordBatches(
   const reader = new TableReader(() => ({ columns: [], dataFrom: 0 }));
   let walk: RecordWalk | undefined;
   async function* read(): AsyncGenerator<Uint8Array, void, undefined> {
-    for await (const text of texts) yield reader.push(text);
+    let last = lineFeed;
+    for await (const text of texts) {
+      last = text.at(-1) ?? last;
+      yield reader.push(text);
+    }
     yield reader.finish();
+    if (walk !== undefined) walk.isUnterminated = last !== lineFeed;
   }
   for await (const records of read()) {
     if (records.length === 0) continue;
@@ -46,8 +50,8 @@ export class RecordWalk {
   index = 0;
   /** The line of the file on which the current record starts. */
   line: number;
-  #totals: RecordFilter | null;
-  #bytes = 0;
+  /** Whether the file ends without a line break. It is known after the last batch. */
+  isUnterminated = false;
 
   constructor(reader: TableReader, { headerLine }: WalkOptions) {
     const layout = tableLayout(reader.head()!, { headerLine, names: [], needsTitles: true });
@@ -58,12 +62,6 @@ export class RecordWalk {
       this.names.length > 1 && this.names.slice(1).every((name) => name.startsWith(' '));
     this.separator = reader.separator();
     this.line = layout.lines[0]!;
-    this.#totals = new RecordFilter(layout, {
-      action: 'report',
-      plain: [],
-      keepsTotals: false,
-      receiver: 'query',
-    });
   }
 
   /**
@@ -71,21 +69,12 @@ export class RecordWalk {
    * @param visit - Receives the offset of a record, and returns the offset of its line feed.
    */
   forEach(records: Uint8Array, visit: (start: number) => number): void {
-    this.#bytes += records.length;
-    if (this.#bytes > totalsBytesMax) this.#totals = null;
-    this.#totals?.push(records);
     const hasEscapes = records.includes(backslash);
     for (let start = 0; start < records.length; this.index++) {
       const end = visit(start);
       this.line += hasEscapes ? 1 + escapedLineEnds(records.subarray(start, end)) : 1;
       start = end + 1;
     }
-  }
-
-  /** Ends the walk, and returns the notes about rows that look like totals. */
-  finish(): readonly string[] {
-    this.#totals?.finish();
-    return this.#totals?.notes() ?? [];
   }
 }
 

@@ -2,6 +2,7 @@
 import { hex } from '../../../../protocol/bytes.ts';
 import type { DecimalSign } from '../../../../protocol/input/decimal.ts';
 import { utf8Text } from '../../../base/text.ts';
+import type { ReportLoss } from '../../reader/losses.ts';
 import { type Columns, type ColumnTally, fits64Bits, missingWord } from './columns.ts';
 
 export type SourceOptions = {
@@ -11,6 +12,7 @@ export type SourceOptions = {
   readonly headerLine?: number | undefined;
   readonly decimal?: DecimalSign | undefined;
   readonly note: (text: string) => void;
+  readonly lose: ReportLoss;
 };
 
 /** Chunks that consist of complete rows. */
