@@ -126,9 +126,21 @@ export function shapeOf(outermost: StandardSchema, side: SchemaSide = 'output'):
   return inner(outermost);
 }
 
-/** Whether a stored value could be the output of a schema, which has all defaults and no unknown field. */
-export function hasShape(value: unknown, shape: ValueShape): boolean {
-  if (value === undefined) return shape.optional === true && shape.default === undefined;
+/** The shape of an item or a field. */
+export function innerShape(shape: ValueShape | undefined, at: string): ValueShape | undefined {
+  if (shape?.type === 'object')
+    return Object.hasOwn(shape.fields, at) ? shape.fields[at] : shape.rest;
+  if (shape?.type === 'tuple') return shape.items[Number(at)];
+  return shape?.type === 'array' ? shape.item : undefined;
+}
+
+function fits(value: unknown, shape: ValueShape | undefined, isExact: boolean): boolean {
+  if (shape === undefined) return !isExact;
+  if (!isExact && value === shape.default && shape.optional) return true;
+  if (value === undefined)
+    return shape.optional === true && (!isExact || shape.default === undefined);
+  const allFit = (parts: object): boolean =>
+    Object.keys(parts).every((at) => fits(Object(value)[at], innerShape(shape, at), isExact));
   switch (shape.type) {
     case 'string':
     case 'number':
@@ -136,21 +148,21 @@ export function hasShape(value: unknown, shape: ValueShape): boolean {
       return typeof value === shape.type;
     case 'enum':
       return shape.values.includes(value);
-    case 'array':
-      return Array.isArray(value) && value.every((item) => hasShape(item, shape.item));
-    case 'tuple':
-      return Array.isArray(value) && shape.items.every((item, at) => hasShape(value[at], item));
     case 'union':
-      return shape.options.some((option) => hasShape(value, option));
-    case 'object': {
-      const { fields, rest } = shape;
-      const isRight = (name: string): boolean => {
-        const own = Object.hasOwn(fields, name) ? fields[name] : rest;
-        return own !== undefined && hasShape(Object(value)[name], own);
-      };
-      return isRecord(value) && Object.keys({ ...fields, ...value }).every(isRight);
-    }
+      return shape.options.some((option) => fits(value, option, isExact));
+    case 'array':
+    case 'tuple':
+      return Array.isArray(value) && allFit(shape.type === 'array' ? value : shape.items);
+    case 'object':
+      return isRecord(value) && allFit({ ...shape.fields, ...value });
     default:
       return true;
   }
 }
+
+/** Whether a stored value could be the output of a schema, which has all defaults and no unknown field. */
+export const hasShape = (value: unknown, shape: ValueShape): boolean => fits(value, shape, true);
+
+/** Unlike `hasShape`, this allows missing defaults and unknown fields, as a schema does. */
+export const isReadable = (value: unknown, shape: ValueShape | undefined): boolean =>
+  fits(value, shape, false);

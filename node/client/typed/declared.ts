@@ -7,7 +7,14 @@
  */
 import { isRecord } from '../../definition/checks.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
-import { hasShape, type ObjectShape, shapeOf, type ValueShape } from '../../definition/shapes.ts';
+import {
+  hasShape,
+  innerShape,
+  isReadable,
+  type ObjectShape,
+  shapeOf,
+  type ValueShape,
+} from '../../definition/shapes.ts';
 import { sortedText } from '../../definition/stored.ts';
 import type { StandardSchema } from '../../definition/types.ts';
 import { RefusalError } from './errors.ts';
@@ -35,38 +42,6 @@ export function formerFields(migrations: DefinitionOutline['migrations'], over: 
 }
 
 const hasField = (shape: ObjectShape, name: string): boolean => Object.hasOwn(shape.fields, name);
-
-/** The shape of an item or a field. */
-function innerShape(shape: ValueShape | undefined, at: string): ValueShape | undefined {
-  if (shape?.type === 'object') return hasField(shape, at) ? shape.fields[at] : shape.rest;
-  if (shape?.type === 'tuple') return shape.items[Number(at)];
-  return shape?.type === 'array' ? shape.item : undefined;
-}
-
-/** Unlike `hasShape`, this allows missing defaults and unknown fields, as a schema does. */
-export function isReadable(value: unknown, shape: ValueShape | undefined): boolean {
-  if (shape === undefined || (value === shape.default && shape.optional)) return true;
-  if (value === undefined) return shape.optional === true;
-  const areReadable = (parts: object): boolean =>
-    Object.keys(parts).every((at) => isReadable(Object(value)[at], innerShape(shape, at)));
-  switch (shape.type) {
-    case 'string':
-    case 'number':
-    case 'boolean':
-      return typeof value === shape.type;
-    case 'enum':
-      return shape.values.includes(value);
-    case 'union':
-      return shape.options.some((option) => isReadable(value, option));
-    case 'array':
-    case 'tuple':
-      return Array.isArray(value) && areReadable(shape.type === 'array' ? value : shape.items);
-    case 'object':
-      return isRecord(value) && areReadable({ ...shape.fields, ...value });
-    default:
-      return true;
-  }
-}
 
 function optionFor(value: unknown, shape: ValueShape | undefined): ValueShape | undefined {
   if (shape?.type !== 'union') return shape;

@@ -4,11 +4,11 @@ import { checkFields, demand } from '../../definition/checks.ts';
 import { type EventRow, emptyStream, type StreamBounds } from '../../definition/events.ts';
 import { eventKey, streamKey } from '../../definition/keys.ts';
 import type { KeyedValue } from '../../definition/list.ts';
-import type { ValueShape } from '../../definition/shapes.ts';
+import { isReadable, type ValueShape } from '../../definition/shapes.ts';
 import type { StandardSchema } from '../../definition/types.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
-import { doubtfulField, isReadable, objectsIn, ownShape, undeclared } from './declared.ts';
+import { doubtfulField, objectsIn, ownShape, undeclared } from './declared.ts';
 import { knownOutline } from './outline.ts';
 import { openRecent, readRows } from './reads.ts';
 
