@@ -52,10 +52,13 @@ export type CollectionRules = {
   readonly read: (key: string, stored: unknown) => unknown;
   /** The row to store for what an operation has given. `storedOf` returns the row that it replaces, or null. */
   readonly parse: (key: string, given: unknown, storedOf: () => unknown) => unknown;
-  /** Refuses the call if an entry fails. The row's fields must be sorted, as they are when it is read. */
-  readonly entriesFor: (id: string, row: unknown) => EntryKeys;
+  /**
+   * Refuses the call if an entry fails. The row's fields must be sorted, as they are when it is read.
+   * @param isCurrent - True if the row is known to need no migration.
+   */
+  readonly entriesFor: (id: string, row: unknown, isCurrent?: boolean) => EntryKeys;
   /** Never fails, so that a row from before an index or from an edit can be replaced. */
-  readonly storedEntries: (id: string, row: unknown) => EntryKeys;
+  readonly storedEntries: (id: string, row: unknown, isCurrent?: boolean) => EntryKeys;
   /** The state after a write, or after a batch that has built some slices. */
   readonly nextState: (state: IndexState | null, built?: SliceRange) => IndexState;
 };
@@ -131,9 +134,11 @@ export function collectionRules(
     read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
-    entriesFor: (id, stored) => {
+    entriesFor: (id, stored, isCurrent) => {
       const row =
-        isMigrated && mayBeOld(id, stored) ? upgrade(stored, ids.keyOf(id), invalid) : stored;
+        isMigrated && !isCurrent && mayBeOld(id, stored)
+          ? upgrade(stored, ids.keyOf(id), invalid)
+          : stored;
       const keys = [];
       try {
         for (let at = 0; at < makers.length; at++) keys[at] = makers[at]!(id, row);
@@ -142,9 +147,11 @@ export function collectionRules(
       }
       return keys;
     },
-    storedEntries: (id, stored) => {
+    storedEntries: (id, stored, isCurrent) => {
       const row =
-        isMigrated && mayBeOld(id, stored) ? upgradeOrKeep(stored, ids.keyOf(id)) : stored;
+        isMigrated && !isCurrent && mayBeOld(id, stored)
+          ? upgradeOrKeep(stored, ids.keyOf(id))
+          : stored;
       const keys = [];
       for (let at = 0; at < makers.length; at++)
         try {

@@ -46,8 +46,15 @@ function storedRow({ rows }: RunningCall, opened: OpenedCollection, key: string)
   return isStorable(key) ? rows.get(key) : null;
 }
 
-/** Returns the function that reads a row. It tries the runtime's shortcut, which needs no other check. */
-function rowReader(call: RunningCall, opened: OpenedCollection): (id: string) => unknown {
+/**
+ * Returns the function that reads a row. It tries the runtime's shortcut, which needs no other check.
+ * @param onDeclined - Called for any other row, which may be old.
+ */
+function rowReader(
+  call: RunningCall,
+  opened: OpenedCollection,
+  onDeclined?: () => void,
+): (id: string) => unknown {
   const { name, rules, isMoving } = opened;
   const { readRow } = call.runtime;
   const { typed } = shortcutsOf(opened);
@@ -57,6 +64,7 @@ function rowReader(call: RunningCall, opened: OpenedCollection): (id: string) =>
     const isPlain = typed !== null && typeof id === 'string' && !isMoving?.();
     const row = isPlain ? readRow(prefix + id, typed) : undefined;
     if (row === null || (row !== undefined && !isOld?.(row, id))) return row;
+    onDeclined?.();
     const key = rules.ids.keyOf(id);
     return rules.read(key, storedRow(call, opened, key));
   };
@@ -105,34 +113,46 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
   const { name, rules, isMoving } = opened;
   const { refuse } = call;
   const { readRow, lineOf, setLine, copy } = call.runtime;
-  const { hasIndexes, isOld, sortedCopy } = rules;
+  const { hasIndexes, isOld } = rules;
   const { keyOf } = rules.ids;
   const { exact } = shortcutsOf(opened);
-  const get = rowReader(call, opened);
+  let isReadCurrent = false;
+  const get = rowReader(call, opened, () => {
+    isReadCurrent = false;
+  });
   const prefix = rowKey(name, '');
   const { updateState, moveIn, writeEntries } = upkeepOf(call, name, rules);
   let updatedInCall = 0;
   /**
    * Once the row is set, only a refusal can follow, so an author's `catch` cannot separate it from its entries.
    * @param line - The result of `lineOf`, if that has not declined.
+   * @param wasCurrent - True if the replaced row is known to need no migration.
    */
-  const store = (id: string, key: string, row: unknown, line?: string): void => {
+  const store = (
+    id: string,
+    key: string,
+    row: unknown,
+    line?: string,
+    wasCurrent?: boolean,
+  ): void => {
     if (id === '' || (line === undefined && !isStorable(key)))
       refuse('invalid-row', `the id of a row of ${name} is empty or too long`);
     if (updatedInCall !== call.number) updateState();
     updatedInCall = call.number;
     if (isMoving?.()) moveIn(id);
-    const before = hasIndexes ? rules.storedEntries(id, call.rows.get(key)) : null;
+    const before = hasIndexes ? rules.storedEntries(id, call.rows.get(key), wasCurrent) : null;
     if (line === undefined) call.rows.set(key, row);
     else setLine(key, line);
-    if (before !== null) writeEntries(id, before, rules.entriesFor(id, call.rows.get(key)));
+    // `parse` refuses a row that a migration takes for old.
+    if (isOld !== null && line !== undefined && isOld(call.rows.get(key), id))
+      rules.parse(key, row, () => null);
+    if (before !== null) writeEntries(id, before, rules.entriesFor(id, call.rows.get(key), true));
   };
   /** Returns the schema's output, unless the shortcut has stored the row as it was given. */
-  const write = (id: string, given: unknown): unknown => {
+  const write = (id: string, given: unknown, wasCurrent?: boolean): unknown => {
     const plainKey = exact !== null && typeof id === 'string' ? prefix + id : null;
     const line = plainKey === null ? undefined : lineOf(plainKey, exact!, given);
-    if (line !== undefined && !isOld?.(sortedCopy(given), id))
-      return store(id, plainKey!, given, line);
+    if (line !== undefined) return store(id, plainKey!, given, line, wasCurrent);
     return parseAndStore(id, keyOf(id), given);
   };
   const parseAndStore = (id: string, key: string, given: unknown): unknown => {
@@ -153,8 +173,11 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
       write(id, row);
     }),
     update: method(2, 'update', (id, change: (row: unknown) => unknown) => {
-      const given = change(get(id) ?? refuse('no-row', keyOf(id)));
-      return write(id, given) ?? copy(given, exact);
+      isReadCurrent = true;
+      const row = get(id) ?? refuse('no-row', keyOf(id));
+      const wasCurrent = isReadCurrent;
+      const given = change(row);
+      return write(id, given, wasCurrent) ?? copy(given, exact);
     }),
     delete: method(1, 'delete', (id) => store(id, keyOf(id), null)),
   };

@@ -211,8 +211,8 @@ test('finished migrations add almost no fuel, and old rows are still migrated', 
     (await table.run([{ key: 'raise', message: { input: { name, ids: own } } }]))[0]!;
   const plain = shareOf(await raise('plain'));
   for (const name of ['moved', 'shaped'])
-    expect(shareOf(await raise(name)) / plain, name).toBeLessThan(1.1);
-  expect(shareOf(await raise('tested')) / plain).toBeLessThan(1.4);
+    expect(shareOf(await raise(name)) / plain, name).toBeLessThan(1.02);
+  expect(shareOf(await raise('tested')) / plain).toBeLessThan(1.15);
   for (const [name, id] of ['shaped:old', 'shaped:unfilled', 'tested:old'].map((key) =>
     key.split(':'),
   ))
@@ -220,6 +220,11 @@ test('finished migrations add almost no fuel, and old rows are still migrated', 
       'done',
       { reply: { city: 'y', cents: 1, level: 7 } },
     ]);
+  const spent = { key: 'spend', message: { input: '0' } };
+  expect((await table.run([spent]))[0]!.outcome).toEqual([
+    'refused',
+    expect.stringContaining('for an old one'),
+  ]);
 });
 
 test('a full page of a list by prefix fits into the default fuel', async () => {

@@ -25,4 +25,5 @@ export default defineTable(data, {
   raise: data.transaction(Raise, ({ db }, { name, ids }) =>
     ids.map((id) => db[name].update(id, (row) => ({ ...row, cents: row.cents + 1 }))).at(-1),
   ),
+  spend: data.transaction(v.string(), ({ db }, id) => db.tested.set(id, { city: 'x', cents: -1 })),
 });
