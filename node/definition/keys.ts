@@ -16,6 +16,8 @@ export const shardNames = '0123456789abcdef';
 
 export const separator = '/';
 export const settingsKey = '_settings';
+/** Has the token of the deployment that a sole owner may declare finished. */
+export const deploymentKey = '_deployment';
 export const indexStatePrefix = '_indexes:';
 
 /** Keeps a text within its own partition. */

@@ -5,7 +5,7 @@ import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { parserOf } from './inputs.ts';
 import { inspectRows } from './inspect.ts';
-import { settingsKey } from './keys.ts';
+import { deploymentKey, settingsKey } from './keys.ts';
 import { outlineOf } from './outline.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
 import { finishRepairs, repairRows } from './repair.ts';
@@ -165,11 +165,15 @@ function runBuiltIn(
 ): unknown {
   if (key === '$describe') return outlineOf(definition);
   if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
-  if (key === '$migrate' && message === 'finish') {
+  const { begin, finish } = Object(message);
+  if (key === '$migrate' && (message === 'finish' || typeof (begin ?? finish) === 'string')) {
     const isSoleOwner = owners.length === 1 && owners[0] === from.writer;
     if (!isSoleOwner || call.runtime.isSealed())
       call.refuse('not-allowed', 'only the sole owner of a table that is not sealed can finish');
-    return finishRepairs(call, definition.data);
+    if (finish !== undefined && call.rows.get(deploymentKey) !== finish)
+      call.refuse('not-allowed', 'an edit or another deployment has come between');
+    call.rows.set(deploymentKey, begin ?? null);
+    return begin == null ? finishRepairs(call, definition.data) : null;
   }
   if (!Array.isArray(message) || !message.every((one) => typeof one === 'string'))
     return call.refuse('invalid-input', `the message of ${key} must be a list of keys`);

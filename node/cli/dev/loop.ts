@@ -106,7 +106,7 @@ async function buildAndInstall(loop: Loop): Promise<void> {
   const buildMs = Math.round(performance.now() - startedAt);
   const cid = formatCid(blobCid(program));
   if (!(await isUsable(loop))) await createSeeded(loop, program);
-  else await deployProgram(context, loop, program);
+  else await deployProgram(context, loop, program, { isDevelopment: true });
   const elapsedMs = Math.round(performance.now() - startedAt);
   printEvent(context, { event: 'installed', table, program: cid, buildMs, elapsedMs }, [
     `installed the program of ${table} in ${(elapsedMs / 1_000).toFixed(1)} s`,

@@ -15,6 +15,10 @@ import type { Opened } from './open.ts';
 
 export type Deployed = Omit<InstallPlan, 'head'> & { readonly version: number };
 
+type DeployOptions = Pick<InstallOptions, 'isDryRun' | 'isDevelopment'> & {
+  readonly settings?: TableSettings;
+};
+
 /** Fewer rows take about a second, and need no progress. */
 const shownRowCountMin = 1_000;
 
@@ -23,7 +27,7 @@ export async function deployProgram(
   { output }: Context,
   opened: Opened,
   program: Uint8Array,
-  { settings, isDryRun }: { readonly settings?: TableSettings; readonly isDryRun?: boolean } = {},
+  { settings, isDryRun, isDevelopment }: DeployOptions = {},
 ): Promise<Deployed> {
   // Loaded on demand, so that help is fast.
   const { installProgram } = await import('../../client/deploy/install.ts');
@@ -51,7 +55,8 @@ export async function deployProgram(
     });
   };
   const table = opened.tables.address(opened.table);
-  const options = { isDryRun, isProgramOnly: settings === undefined, onPlan, onProgress };
+  const isProgramOnly = settings === undefined;
+  const options = { isDryRun, isDevelopment, isProgramOnly, onPlan, onProgress };
   const version = await installProgram(session, table, { ...settings, program }, options)
     .finally(() => display?.end())
     .catch((error: unknown) => explainBuilds(opened, program, error));

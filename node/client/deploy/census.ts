@@ -1,6 +1,12 @@
 /** What a survey notes about the rows without running a program, for the comparison of two programs. */
 import type { EventRow } from '../../definition/events.ts';
-import { callerKey, indexStatePrefix, settingsKey, streamKey } from '../../definition/keys.ts';
+import {
+  callerKey,
+  deploymentKey,
+  indexStatePrefix,
+  settingsKey,
+  streamKey,
+} from '../../definition/keys.ts';
 import { collectionOfKey } from '../../definition/moves.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
 import { hasShape } from '../../definition/shapes.ts';
@@ -21,6 +27,8 @@ export type RowCensus = {
   /** For each kind of counter, how many are outside the declared bounds. */
   readonly outOfBounds: Map<string, number>;
   hasSettings: boolean;
+  /** Whether a deployment has begun, and may yet finish. */
+  hasToken: boolean;
 };
 
 const sampleCountMax = 4;
@@ -36,6 +44,7 @@ export const emptyCensus = (): RowCensus => ({
   misshapen: new Map(),
   outOfBounds: new Map(),
   hasSettings: false,
+  hasToken: false,
 });
 
 function raise(times: Map<string, number>, name: string, timeMs: number): void {
@@ -52,7 +61,8 @@ export function noteRow(
   const { samples, writers, outOfBounds } = census;
   const name = collectionOfKey(key);
   const [owner = '', item] = key.slice(name.length + 1).split('/');
-  if (key.startsWith(indexStatePrefix)) census.states.add(owner);
+  if (key === deploymentKey) census.hasToken = true;
+  else if (key.startsWith(indexStatePrefix)) census.states.add(owner);
   else if (key.startsWith(callerKey(''))) {
     const { createdMs, horizonMs = 0 } = Object(JSON.parse(text));
     raise(census.callers, owner, createdMs ?? horizonMs);

@@ -10,7 +10,7 @@ import type { RowFindings } from '../../definition/inspect.ts';
 import { collectionOfKey } from '../../definition/moves.ts';
 import { idRules } from '../../definition/row-ids.ts';
 import { mapValues, type ValueShape } from '../../definition/shapes.ts';
-import { inspectRows, type ProgramChange } from './survey.ts';
+import { inspectRows, type ProgramChange, type SurveyedProgram } from './survey.ts';
 
 const exampleCount = 6;
 /** For each collection. Both programs check this many in about a second. */
@@ -120,6 +120,15 @@ export function wrongIndexes(change: ProgramChange): string[] {
   return keptIndexes(change).filter((one) => indexes.has(one) && !isTarget(one.split('.')[0]!));
 }
 
+function addsRowMigration({ installed, next }: ProgramChange): boolean {
+  const textsOf = ({ outline: { migrations = [] } }: SurveyedProgram): string[] =>
+    migrations.filter(({ from }) => from === undefined).map(({ text }) => text);
+  const before = textsOf(installed);
+  const after = textsOf(next);
+  // All migrations with `when` over one collection have the same text.
+  return after.length > before.length || after.some((text) => !before.includes(text));
+}
+
 /** @param wrongAlready - Has the indexes that do not suit the installed program either, which a deployment repairs. */
 export async function indexDangers(
   change: ProgramChange,
@@ -129,11 +138,14 @@ export async function indexDangers(
   const changed = new Set(wrongIndexes(change).filter((index) => !wrongAlready.has(index)));
   for (const name of new Set(change.canInspect ? kept.map((index) => index.split('.')[0]!) : []))
     for (const index of await probedIndexes(change, name)) changed.add(index);
-  // Probes can miss a change, and a repeated value cannot be repaired, so the text of a unique index counts too.
+  // Probes can miss a change, so the text counts too. A new migration may have renamed a field in it, which
+  // excuses any index but a unique one, whose repeated values cannot be repaired.
+  const isMigrated = addsRowMigration(change);
   const isEdited = (index: string): boolean => {
     const before = change.installed.outline.rules?.indexes[index];
     const after = change.next.outline.rules?.indexes[index];
-    return before?.kind.startsWith('unique') === true && before.code !== (after ?? before).code;
+    if (before === undefined || before.code === (after ?? before).code) return false;
+    return before.kind.startsWith('unique') || !isMigrated;
   };
   return kept
     .filter((index) => changed.has(index) || isEdited(index))

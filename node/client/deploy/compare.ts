@@ -101,9 +101,12 @@ async function settingsChanges(change: ProgramChange): Promise<FoundChanges> {
 }
 
 /** Events are read as they are stored, and no migration changes them. */
-function streamDangers({ version, installed, next, survey }: ProgramChange): string[] {
-  const { rules: before, shapes: oldShapes } = installed.outline;
-  const { rules: after, shapes } = next.outline;
+export function streamDangers(
+  version: OpenedVersion,
+  { rules: before, shapes: oldShapes }: DefinitionOutline,
+  { rules: after, shapes }: DefinitionOutline,
+  survey: RowSurvey,
+): string[] {
   const removed = [...survey.census.streams].flatMap(([name, lastMs]) => {
     const lifetimeMs = before === undefined ? Infinity : before.streams[name];
     const isKept = after === undefined || Object.hasOwn(after.streams, name);
@@ -142,6 +145,7 @@ export function comparePrograms(
   before: DefinitionOutline,
   next: SurveyedProgram,
   survey: RowSurvey,
+  isDevelopment = false,
 ): Promise<FoundChanges> {
   return version.withProgram(async (sandbox) => {
     const canInspect = (await version.runtime()) > 2;
@@ -153,11 +157,11 @@ export function comparePrograms(
         `leave ${counted(count, 'counter')} of ${name} out of bounds; additions that lead further out are refused`,
     );
     const dangers = [
-      ...(await callerDangers(change)),
+      ...(await callerDangers(change, isDevelopment)),
       ...unfinished.dangers,
       ...(await indexDangers(change, unfinished.wrongAlready)),
       ...settings.dangers,
-      ...streamDangers(change),
+      ...streamDangers(version, before, next.outline, survey),
       ...statelessDangers(change),
     ];
     return { steps: [...settings.steps, ...outside], dangers };

@@ -18,9 +18,9 @@ import type { DefinitionOutline } from '../../definition/outline.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
 import { type OutlinedSandbox, outlineIn } from '../typed/outline.ts';
-import { comparePrograms } from './compare.ts';
-import { finishDeployment } from './finish.ts';
-import { markPlainRows } from './marks.ts';
+import { comparePrograms, streamDangers } from './compare.ts';
+import { beginDeployment, finishDeployment } from './finish.ts';
+import { deleteToken, markPlainRows } from './marks.ts';
 import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
 import { type DeploymentPlan, planOf } from './plan.ts';
 import { type RowSurvey, type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
@@ -33,11 +33,11 @@ export type DeploymentTarget = {
   readonly install: (checked: OpenedVersion) => Promise<OpenedVersion>;
   /** Rejects if the table has another program by now. */
   readonly send: SendRepair;
-  /** Lets the validators check every row at the end, even for a table's only owner. */
-  readonly finishesInBulk?: boolean;
 };
 
 export type DeploymentOptions = Pick<SurveyOptions, 'rowsPerShare'> & {
+  /** Assumes that no writer sends an id during the deployment, so that `ids.caller` can change while none lives. */
+  readonly isDevelopment?: boolean | undefined;
   readonly onProgress?: (stage: 'checking' | 'migrating', done: number, total: number) => void;
 };
 
@@ -67,8 +67,10 @@ function throwIfLate([danger]: readonly string[]): void {
   if (danger !== undefined) throw unfinished(`rows have changed since the plan: ${danger}`);
 }
 
+/** @param token - From `beginDeployment`, before `version`. */
 export async function migrate(
-  { access, send, finishesInBulk }: Omit<DeploymentTarget, 'install'>,
+  target: Omit<DeploymentTarget, 'install'>,
+  token: string | null,
   version: OpenedVersion,
   program: SurveyedProgram,
   before: DefinitionOutline,
@@ -79,18 +81,13 @@ export async function migrate(
     onProgress: (done, total) => onProgress?.('checking', done, total),
     repair: async (keys) => {
       const report = (done: number): void => onProgress?.('migrating', done, keys.length);
-      throwIfFailed(await sendRepairs(send, keys, report));
+      throwIfFailed(await sendRepairs(target.send, keys, report));
     },
   });
   const { dangers, needsRepairs } = planOf(before, program.outline, survey, true);
   throwIfLate(dangers);
-  if (!needsRepairs) return survey;
-  const reason = await finishDeployment(
-    access,
-    finishesInBulk ? null : send,
-    program.outline,
-    survey,
-  );
+  if (!needsRepairs && token === null) return survey;
+  const reason = await finishDeployment(target, token, program.outline, survey);
   if (reason !== null) throw unfinished(reason);
   return survey;
 }
@@ -133,23 +130,25 @@ export async function prepareDeployment(
   });
   const isInstalled = programId === version.programId;
   const plan = planOf(before, outline, survey, isInstalled);
-  const changes =
-    isInstalled || before === noOutline
-      ? { steps: [], dangers: [] }
-      : await comparePrograms(version, before, program, survey);
+  const isCompared = !isInstalled && before !== noOutline;
+  const changes = isCompared
+    ? await comparePrograms(version, before, program, survey, options.isDevelopment)
+    : { steps: [], dangers: [] };
   const dangers = [...plan.dangers, ...changes.dangers];
   const run: PreparedDeployment['run'] = async (target) => {
     throwIfDangerous(dangers);
     if (before === noOutline)
       await markPlainRows(target.access, version, survey, plan.needsRepairs, outline.counters);
+    if (!isInstalled && survey.census.hasToken) await deleteToken(target.access);
     let installed = await target.install(version);
     if (installed.version === version.version && !plan.needsRepairs) return installed.version;
-    const evidence = evidenceOf(survey);
-    throwIfFailed(await sendRepairs(target.send, evidence));
-    if (evidence.length > 0) installed = await target.access.latest({});
-    const second = await migrate(target, installed, program, before, options);
+    throwIfFailed(await sendRepairs(target.send, evidenceOf(survey)));
+    const begun = plan.needsRepairs ? await beginDeployment(target.send) : null;
+    if (begun !== null) installed = await target.access.latest({ minVersion: begun.minVersion });
+    const second = await migrate(target, begun?.token ?? null, installed, program, before, options);
     // A row that was stranded meanwhile is reported only now, so that it cannot keep lists and writes refused.
     throwIfLate(planOf(before, outline, second, isInstalled).dangers);
+    if (isCompared) throwIfLate(streamDangers(version, before, outline, second));
     return (await target.access.latest({})).version;
   };
   return { ...plan, steps: [...plan.steps, ...changes.steps], dangers, run };

@@ -130,10 +130,10 @@ export async function checkEdit(
 
 /** @param version - The version of the edit, or a later one. */
 export async function repairEdit(
-  { access, send }: Omit<DeploymentTarget, 'install'>,
+  target: Omit<DeploymentTarget, 'install'>,
   version: OpenedVersion,
 ): Promise<void> {
-  // The owner's word would also lift the marks of another edit that is made during the survey.
-  const target = { access, send, finishesInBulk: true };
-  await withInstalled(version, (program) => migrate(target, version, program, program.outline, {}));
+  await withInstalled(version, (program) =>
+    migrate(target, null, version, program, program.outline, {}),
+  );
 }

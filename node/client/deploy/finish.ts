@@ -1,4 +1,10 @@
-/** The last step of a deployment, which marks the indexes as complete and the moves as done. */
+/**
+ * The last step of a deployment, which marks the indexes as complete and the moves as done.
+ *
+ * The program takes the word of a table's only owner for that. The word is about one survey, so the owner stores a
+ * *token* before that survey, and can finish only while the table has it. Whatever could outdate the survey deletes
+ * the token first: the marks of an edit, and the installation of another program.
+ */
 import { indexStatePrefix } from '../../definition/keys.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
 import { readRefusal } from '../../definition/refusals.ts';
@@ -8,19 +14,27 @@ import { readRows } from '../typed/reads.ts';
 import type { SendRepair } from './pieces.ts';
 import type { RowSurvey } from './survey.ts';
 
+/** The token is null if the program refuses it. The survey must read `minVersion`, or a later one. */
+export async function beginDeployment(
+  send: SendRepair,
+): Promise<{ readonly token: string | null; readonly minVersion: number }> {
+  const token = crypto.randomUUID();
+  const { cause, version } = await send({ key: '$migrate', message: { begin: token } });
+  return { token: cause === null ? token : null, minVersion: version };
+}
+
 /**
- * The program takes the word of a table's only owner. For anyone else, it checks every row in bulk batches, for
- * which other writers wait. Returns the reason if the transaction has failed, and otherwise null.
- * @param send - Null to use the bulk batches in any case.
+ * Without a valid token, the program checks every row in bulk batches, for which other writers wait.
+ * Returns the reason if the transaction has failed, and otherwise null.
  */
 export async function finishDeployment(
-  access: TableAccess,
-  send: SendRepair | null,
+  { access, send }: { readonly access: TableAccess; readonly send: SendRepair },
+  token: string | null,
   { indexes, migrations = [] }: DefinitionOutline,
   survey: RowSurvey,
 ): Promise<string | null> {
-  if (send !== null) {
-    const { cause, refusal } = await send({ key: '$migrate', message: 'finish' });
+  if (token !== null) {
+    const { cause, refusal } = await send({ key: '$migrate', message: { finish: token } });
     if (cause === null) return null;
     if (readRefusal(refusal ?? '').refusal !== 'not-allowed') return refusal || cause;
   }

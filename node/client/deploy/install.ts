@@ -48,7 +48,7 @@ export type InstallPlan = {
   readonly steps: readonly string[];
 };
 
-export type InstallOptions = Pick<DeploymentOptions, 'onProgress'> & {
+export type InstallOptions = Pick<DeploymentOptions, 'onProgress' | 'isDevelopment'> & {
   readonly isDryRun?: boolean | undefined;
   /** Sends no change of the settings if the table has the program, so that any writer can finish a deployment. */
   readonly isProgramOnly?: boolean | undefined;

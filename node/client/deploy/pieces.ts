@@ -11,7 +11,9 @@ const pieceBytesMax = 15_000;
 /** Other writers wait for at most this many pieces. */
 const sentPieceCountMax = 4;
 
-export type SendRepair = (line: TableMessage) => Promise<Pick<SentCall, 'cause' | 'refusal'>>;
+export type SendRepair = (
+  line: TableMessage,
+) => Promise<Pick<SentCall, 'cause' | 'refusal' | 'version'>>;
 export type FailedRepair = { readonly key: string; readonly reason: string };
 
 /** The keys from a position on that fit into one message. */

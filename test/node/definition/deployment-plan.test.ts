@@ -43,7 +43,7 @@ async function tableWith(first: Untyped, isOld = false) {
   const { timeMs } = await latest({});
   return {
     ...scene,
-    dangers: async (next: Untyped) => (await scene.plan(next)).dangers,
+    dangers: async (next: Untyped, options = {}) => (await scene.plan(next, options)).dangers,
     payOnce: () => scene.table.write(write, { id: 'one', createdMs: timeMs }),
     skipDays: (count: number) => {
       skippedMs += count * dayMs;
@@ -59,17 +59,19 @@ describe.each([
 ])('over a program %s', (_, isOld) => {
   const sceneOf = (first: Untyped) => tableWith(first, isOld);
 
-  test('a caller cannot change until its ids have expired', async () => {
+  test('a caller changes only in development, while none of its ids lives', async () => {
     const scene = await sceneOf(define({}));
     const shared = (lifetimeMs: number) => define({}, { lifetimeMs, caller: () => 'bank' });
-    expect(await scene.dangers(shared(dayMs))).toEqual([]);
+    const dangers = (next: Untyped) => scene.dangers(next, { isDevelopment: true });
+    expect(await scene.dangers(shared(dayMs))).toEqual(one('--unchecked'));
+    expect(await dangers(shared(dayMs))).toEqual([]);
     await scene.payOnce();
-    expect(await scene.dangers(shared(dayMs))).toEqual(one('ids.caller would return bank'));
-    expect(await scene.dangers(define({}, { caller: () => owner }))).toEqual([]);
-    expect(await scene.dangers(define({}, { lifetimeMs: 7 * dayMs }))).toEqual([]);
+    expect(await dangers(shared(dayMs))).toEqual(one('ids.caller would return bank'));
+    expect(await dangers(define({}, { caller: () => owner }))).toEqual([]);
+    expect(await dangers(define({}, { lifetimeMs: 7 * dayMs }))).toEqual([]);
     scene.skipDays(2);
-    expect(await scene.dangers(shared(dayMs))).toEqual([]);
-    expect(await scene.dangers(shared(7 * dayMs))).toEqual(one('could run again'));
+    expect(await dangers(shared(dayMs))).toEqual([]);
+    expect(await dangers(shared(7 * dayMs))).toEqual(one('could run again'));
   });
 
   test('a caller that comes from a row is compared for the writers in the rows', async () => {
@@ -164,6 +166,30 @@ test('a changed index of an empty collection needs a new name, because a row may
   await scene.deploy(by('open'));
 });
 
+test('an edited function counts as changed, even if no row or writer shows that', async () => {
+  const by = (group: (row: Untyped) => string, caller: (context: Untyped) => string) =>
+    define({ rows: { users: collection(User, { all: { group } }) } }, { caller });
+  const group = (row: Untyped) => row.email;
+  const caller = ({ writer }: Untyped) => writer;
+  const scene = await tableWith(by(group, caller));
+  const otherGroup = (row: Untyped) => row.email.replace('@old.example', '@x');
+  const otherCaller = ({ writer }: Untyped) => writer.replace(/^abcd/, '');
+  expect(await scene.dangers(by(group, caller))).toEqual([]);
+  expect(await scene.dangers(by(otherGroup, caller))).toEqual(one('the index users.all changes'));
+  expect(await scene.dangers(by(group, otherCaller))).toEqual(one('ids.caller changes'));
+});
+
+test('the first event of a stream is reported if it comes just before the removal', async () => {
+  const scene = await tableWith(
+    define({ events: { paid: { schema: v.number(), lifetimeMs: dayMs } } }),
+  );
+  const beforeInstall = () => scene.table.emit(['paid', 5]);
+  await expect(scene.deploy(define({}), { beforeInstall })).rejects.toMatchObject({
+    code: 'TABLE_DEPLOY_UNFINISHED',
+    message: expect.stringContaining('the stream paid'),
+  });
+});
+
 test.each([
   [{}, { caller: () => 'bank' }],
   [{ caller: () => 'bank' }, {}],
@@ -172,7 +198,7 @@ test.each([
   const scene = await tableWith(define({}, first));
   await scene.payOnce();
   scene.skipDays(2);
-  await scene.deploy(lasting(1));
+  await scene.deploy(lasting(1), { isDevelopment: true });
   await expect(scene.deploy(lasting(3))).rejects.toThrow('keep the lifetimeMs');
   await scene.deploy(lasting(1.5));
 });

@@ -440,7 +440,7 @@ describe('a unique index with another function', () => {
     const next = uniqueBy('next');
     await scene.install(next);
     let sent = 0;
-    const beforeSend = async () => ++sent === 2 && scene.table.write(['users', 'delete', 'y']);
+    const beforeSend = async () => ++sent === 3 && scene.table.write(['users', 'delete', 'y']);
     await scene.deploy(next, { beforeSend });
     expect(Object.keys(scene.rows()).sort()).toEqual(['_indexes:users', 'users.one:2/', 'users:x']);
   });
@@ -456,7 +456,8 @@ test('any writer can send repairs, which harm nothing, but only an owner can fin
   const send = (message: unknown) => scene.stranger.send({ key: '$migrate', message }, {});
   const odd = ['', ':', 'accounts.', 'constructor:a', 'accounts.gone:x/y', 'x'.repeat(300)];
   expect((await send([...Object.keys(before), ...odd])).cause).toBeNull();
-  expect((await send('finish')).refusal).toMatch(/^not-allowed/);
+  for (const message of ['finish', { begin: 'x' }, { finish: 'x' }])
+    expect((await send(message)).refusal).toMatch(/^not-allowed/);
   expect((await send([1])).refusal).toMatch(/^invalid-input/);
   expect(scene.rows()).toEqual(before);
 });

@@ -165,7 +165,7 @@ class History {
     const anchor = { ...this.newAccount(), town: 'Accra', mail: 'Anchor@x', ...note };
     await this.put('anchor', anchor);
     if (this.accounts.get('anchor') !== anchor) return false;
-    for (const isStranger of [false, true]) await this.pay('anchor', isStranger);
+    await this.pay('anchor', false);
     await this.setRate();
     return true;
   }
@@ -210,12 +210,21 @@ class History {
     return nextRevision(this.installed, this.log.length, this.random);
   }
 
-  async deploy(mayOverlap: boolean, hasLateWriters: boolean): Promise<void> {
-    const { revision, kinds } = this.chooseRevision();
+  async deploy(
+    mayOverlap: boolean,
+    hasLateWriters: boolean,
+    { revision, kinds } = this.chooseRevision(),
+  ): Promise<void> {
     let isOverlapped = false;
+    let isEdited = false;
     const interfere = async (isLate: boolean): Promise<void> => {
       if (!isLate || hasLateWriters)
         for (let count = 0; count < 2; count++) await this.write(isLate);
+      if (!isLate && this.random.percent(15)) {
+        isEdited = true;
+        await this.edit();
+        this.isUnfinished = true;
+      }
       await this.check();
       if (mayOverlap && !isOverlapped && this.random.percent(15)) {
         isOverlapped = true;
@@ -226,11 +235,12 @@ class History {
     this.note('deploying', revision);
     try {
       await this.scene.deploy(definitionFor(revision), {
+        isDevelopment: !hasLateWriters,
         beforeInstall: () => interfere(true),
         afterInstall: () => this.install(revision),
         beforeSend: () => interfere(false),
       });
-      if (!isOverlapped) this.isUnfinished = false;
+      if (!isOverlapped && !isEdited) this.isUnfinished = false;
       for (const kind of kinds) this.note(`accepted ${kind}`);
     } catch (thrown) {
       const error: Untyped = thrown;
@@ -255,6 +265,59 @@ class History {
           else if (error !== interruption) throw error;
         });
       await this.check();
+    }
+  }
+
+  /** Chance rarely changes the shape of a stream before its first event. */
+  async changeUnusedStream(): Promise<void> {
+    const revision = { ...this.installed, stream: { name: 'paid', field: 'total' } };
+    await this.deploy(false, false, { revision, kinds: ['event'] });
+  }
+
+  /** The table's first id comes between the checks and the installation. */
+  async changeCallerBeforeFirstId(): Promise<void> {
+    await this.put('a', this.newAccount());
+    const revision = { ...this.installed, sharesIds: true };
+    await this.scene
+      .deploy(definitionFor(revision), {
+        beforeInstall: () => this.pay('a', false),
+        afterInstall: () => this.install(revision),
+      })
+      .catch((error: Untyped) => {
+        if (error.code !== 'TABLE_DEPLOY_REFUSED') throw error;
+      });
+    await this.retry();
+  }
+
+  /** `interfere` runs after the second survey of a deployment that builds an index. */
+  async buildIndexDuring(interfere: (before: Revision) => Promise<void>): Promise<void> {
+    await this.put('anchor', { ...this.newAccount(), mail: 'Anchor@x' });
+    const before = this.installed;
+    const revision = { ...before, byTown: { ...before.byTown, name: 'byPlace' } };
+    await this.scene.deploy(definitionFor(revision), {
+      afterInstall: () => this.install(revision),
+      beforeSend: async (message) => {
+        if (JSON.stringify(message).includes('finish')) await interfere(before);
+      },
+    });
+    await this.check();
+  }
+
+  async editWithoutRepair(): Promise<void> {
+    const account = this.newAccount();
+    await this.scene.edit({ 'accounts:a': storedForm(this.installed, account) });
+    this.store('a', account);
+  }
+
+  /** Installs another revision and then the present one, with a write between them, and migrates neither. */
+  async changeAndChangeBack(other: Revision): Promise<void> {
+    for (const revision of [other, this.installed]) {
+      await this.put('a', this.newAccount());
+      const afterInstall = () => this.install(revision);
+      const beforeSend = () => Promise.reject(interruption);
+      await this.scene
+        .deploy(definitionFor(revision), { afterInstall, beforeSend })
+        .catch((error: unknown) => expect(error).toBe(interruption));
     }
   }
 
@@ -321,6 +384,10 @@ async function runHistory(seed: number, seen: Set<string>): Promise<void> {
     seen,
   );
   try {
+    if (seed % 20 === 1) await history.changeCallerBeforeFirstId();
+    if (seed % 20 === 2) await history.buildIndexDuring(() => history.editWithoutRepair());
+    if (seed % 20 === 4) await history.buildIndexDuring((old) => history.changeAndChangeBack(old));
+    if (seed % 20 === 5) await history.changeUnusedStream();
     if (seed % 20 === 19) await history.changeUnstoredDefault();
     for (let round = 0; round < 6; round++) {
       for (let count = random.below(8); count > 0; count--) await history.write();

@@ -21,6 +21,7 @@ type Interference = {
   /** Runs before each transaction of the deployment. It interrupts the deployment if it throws. */
   readonly beforeSend?: (message: unknown) => Promise<unknown>;
   readonly rowsPerShare?: number;
+  readonly isDevelopment?: boolean;
   /** Who deploys. Default: the first owner. */
   readonly writer?: Uint8Array;
 };
@@ -57,8 +58,8 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
     return { access: sender, send };
   };
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
-    const { rowsPerShare = 1_000_000 } = own;
-    const { run, ...plan } = await prepare(definition, { rowsPerShare });
+    const { rowsPerShare = 1_000_000, isDevelopment } = own;
+    const { run, ...plan } = await prepare(definition, { rowsPerShare, isDevelopment });
     await run({
       ...targetOf(own, definition),
       install: async (checked) => {
