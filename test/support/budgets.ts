@@ -7,17 +7,17 @@ export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
     proofs: 18_300,
-    verifier: 62_000,
-    auditPage: 61_200,
+    verifier: 61_600,
+    auditPage: 60_700,
     sandbox: 10_900,
-    validator: 83_300,
-    attestationProcess: 62_000,
+    validator: 83_000,
+    attestationProcess: 61_500,
   },
   /** What a browser downloads. */
   compressedBytes: {
     verifier: 88 * 1024,
     worker: 24 * 1024,
-    explorer: 170_000,
+    explorer: 165_000,
     replicate: 47 * 1024,
   },
   bytes: {

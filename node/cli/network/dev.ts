@@ -10,7 +10,8 @@ import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules, latestRules } from '../../../protocol/versions.ts';
-import { fired } from '../../base/async.ts';
+import { type Status, stallMs } from '../../api-schema/schemas.ts';
+import { fired, poll } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
 import { limitHeapGrowth } from '../../base/heap.ts';
 import { checkNewNetworkRules } from '../../base/new-network-rules.ts';
@@ -180,8 +181,9 @@ export const dev = defineCommand({
     const start = values.processes ? startDevProcesses : startDevTogether;
     const network = await start(layout, log, signal);
     onExit(() => network.stop());
-    if (signal.aborted) return;
     const { api } = network;
+    await untilReadable(api, signal);
+    if (signal.aborted) return;
     sayReady(context, layout, api, claimed !== null);
     const ends = [fired(signal), orphaned(), network.failed];
     if (claimed !== null) {
@@ -195,6 +197,19 @@ export const dev = defineCommand({
     await Promise.race(ends);
   },
 });
+
+/** A resumed network first serves the block at which it stopped, which readers reject as too old. */
+async function untilReadable(api: string, signal: AbortSignal): Promise<void> {
+  let firstHeight: number | undefined;
+  const check = async (): Promise<true | undefined> => {
+    const { final } = (await (await fetch(`${api}/v1/status`, { signal })).json()) as Status;
+    firstHeight ??= final.height;
+    // Chain time can lag for long after an outage, and the next block may have been certified before it.
+    return Date.now() - final.timeMs < stallMs / 2 || final.height > firstHeight + 1 || undefined;
+  };
+  // A network that makes no progress is announced anyway, so that you can ask for its status.
+  await poll(check, { intervalMs: 50, timeoutMs: stallMs, signal }).catch(() => undefined);
+}
 
 /** Prints how to use this network, and how to join it. */
 function sayReady({ output }: Context, layout: DevLayout, api: string, hasProject: boolean): void {
