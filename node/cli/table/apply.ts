@@ -69,10 +69,21 @@ function blockedError(error: TableError, path = 'its ticket'): Error {
 
 /** Exit code 0 says that every message took effect, unless the user has asked for the list of the others. */
 function exitCodeOf(
-  { refused, replies }: Pick<AppliedBatch, 'refused' | 'replies'>,
+  {
+    refused,
+    refusals,
+    replies,
+    pieces,
+  }: Pick<AppliedBatch, 'refused' | 'refusals' | 'replies' | 'pieces'>,
   refusalsFile: string | undefined,
   output: Context['output'],
 ): number {
+  if (refusals === null || pieces?.unlisted.length) {
+    output.note(
+      `The batch was applied, so do not repeat it. The exit code is ${exitCodes.jobFailed}, because no validator provided the outcomes of all messages, so some may have had no effect. \`anwansi table watch --since VERSION\` finds them.`,
+    );
+    return exitCodes.jobFailed;
+  }
   const count = refused + refusedRequests(replies).length;
   if (count === 0 || refusalsFile !== undefined) return exitCodes.done;
   output.note(
@@ -318,11 +329,8 @@ export const tableApply = defineCommand({
       const { receipt, ...outcome } = applied;
       if (outcome.repeated)
         output.note('this id was already applied, so this is its earlier outcome');
-      if (outcome.refusals === null)
-        output.warn(
-          `the batch was applied, but its ${outcome.replies === null ? 'replies and ' : ''}refused messages could not be fetched`,
-        );
-      else if (outcome.pieces === undefined) await writeRefusals(refusalsFile, outcome);
+      if (outcome.refusals !== null && outcome.pieces === undefined)
+        await writeRefusals(refusalsFile, outcome);
       await saveReceipt(receipt);
       const split = await showSplit(context, session, tables.address(table), applied.number);
       printResult(context, { ...outcome, ...split }, [

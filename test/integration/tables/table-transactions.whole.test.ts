@@ -1,6 +1,9 @@
 // Goal: the library and the commands send transactions, and report only the outcomes that are proved.
 // Method: four nodes in this process, over HTTP. Changes are recorded as they are submitted.
+
+import { once } from 'node:events';
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer, request as httpRequest } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { orderResultCodec, orderResultType } from '../../../node/api-schema/order-result.ts';
@@ -61,8 +64,8 @@ const inLine = (line: number) => expect.stringContaining(`(program.ts:${line})`)
 /** Three pieces. */
 const longBatch = (key: string) =>
   Array.from({ length: 10 }, () => add(key, 1, { pad: 'x'.repeat(12_000) }));
-const command = (line: string, interrupt: World['interrupt'] = () => {}) =>
-  runWords(tableCommands, ['table', ...line.split(' '), '--api', network.url], {
+const command = (line: string, interrupt: World['interrupt'] = () => {}, api = network.url) =>
+  runWords(tableCommands, ['table', ...line.split(' '), '--api', api], {
     directory,
     environment: { ANWANSI_DATA_DIR: directory },
     interrupt,
@@ -299,6 +302,31 @@ test('outcomes that a node has altered are reported as missing', async () => {
     reply: null,
   });
   expect(lies).toBe(-1);
+});
+
+test('`table apply --refusals` does not exit with 0 if it cannot get the outcomes', async () => {
+  writeLines('unlisted.jsonl', [add('unlisted', 1, { fail: 'refuse' })]);
+  const listed = await command('apply sums unlisted.jsonl --refusals listed.txt');
+  expect(listed.exitCode, 'the twin').toBe(0);
+  const proxy = createServer(async (request, response) => {
+    if (request.url!.endsWith('/outcomes')) return void response.writeHead(404).end();
+    const headers = { ...request.headers, host: new URL(network.url).host };
+    if (request.url!.includes('/orders/')) headers.accept = cborType;
+    const { method } = request;
+    const passed = httpRequest(network.url + request.url, { method, headers }, (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
+    );
+    request.pipe(passed.on('error', () => response.destroy()));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void proxy.close().closeAllConnections());
+  await once(proxy, 'listening');
+  const api = `http://127.0.0.1:${proxy.address().port}`;
+  const { exitCode, err } = await command(
+    'apply sums unlisted.jsonl --refusals lost.txt',
+    () => {},
+    api,
+  );
+  expect([exitCode, err]).toEqual([8, expect.stringContaining('was applied, so do not repeat it')]);
 });
 
 test('each failure costs only its own message, and has its source line', async () => {
