@@ -142,7 +142,11 @@ describe('release-0.5', () => {
     for (const number of history.keys())
       expect(
         await verify((await journal.receipt(table, number))!, { trust: trustFile }),
-      ).toMatchObject({ code: null });
+      ).toMatchObject(
+        number === 1
+          ? { verdict: 'failure-proved', proved: { record: { refused: 1 } } }
+          : { verdict: 'verified' },
+      );
     const inputOf = async (number: number) =>
       `${Buffer.from((await journal.input(table, number))!)}`;
     // The first was uploaded, and the second was an order.

@@ -141,11 +141,11 @@ describe.each(Object.keys(copies))('%s', (name) => {
         one === target ? change(bytes) : bytes,
       );
     const report = await verifyWith({ ...copies[name]![file] });
-    expect(report).toMatchObject({ code: null });
+    expect(report).toMatchObject({ verdict: released.verdict, code: null });
     expect(changed(released, report)).toEqual([]);
 
     const damaged = await verifyWith({}, file, (bytes) => flipped(bytes, bytes.length >> 1));
-    expect(damaged).not.toMatchObject({ code: null });
+    expect(damaged).not.toMatchObject({ verdict: expect.stringMatching(/verified|proved/) });
     for (const copy of input)
       expect(
         await verifyWith({ input }, copy, (bytes) => flipped(bytes, bytes.lastIndexOf('3'))),

@@ -197,7 +197,7 @@ test('an endless, a recursive and an unrenderable job each report why they have 
   expect(unrenderable!.document.data).toMatchObject({ state: 'settled', result: null });
   const receipt = unrenderable!.document.data.receipt.file;
   const { exitCode, out } = await here(['verify', receipt, '--trust', 'dev']);
-  expect(exitCode).toBe(0);
+  expect(exitCode).toBe(8);
   expect(out).toContain('render step failed on the lane values: trap');
 });
 

@@ -144,7 +144,7 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
 
     const snapshot = () => Object.fromEntries(rows) as ModelRows;
     const versions = [{}, snapshot()];
-    const messages: object[] = [];
+    const messages = [];
     const orders: EndedOrder[] = [];
     const failing = ['refuse', 'throw', 'loop', 'deep'].map(
       (verb): ScriptedLine => [
@@ -236,17 +236,20 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
 
     writeFileSync(join(directory, 'trust.json'), await session.node.trust());
     const last = orders.at(-1)!;
-    for (const receipt of [
-      await receiptOf(table, orders[0]!),
-      await receiptOf(table, last),
-      await session.ask.receipt(table, orders[1]!.record.number),
-    ]) {
+    const ofGroup = ({ record }) =>
+      messages.filter(({ version }) => version === record.version + 1);
+    const ofOrder = (order) => ofGroup(order).filter(({ place }) => place === order.place);
+    for (const [proved, receipt] of [
+      [ofOrder(orders[0]), await receiptOf(table, orders[0]!)],
+      [ofOrder(last), await receiptOf(table, last)],
+      [ofGroup(orders[1]), await session.ask.receipt(table, orders[1]!.record.number)],
+    ] as const) {
       writeFileSync(join(directory, 'receipt'), receipt);
       const { exitCode, out, err } = await command(
         'verify receipt --trust trust.json --reexecute 1',
       );
       expect([exitCode, out + err]).toEqual([
-        /\nPROVED: /.test(out) ? 8 : 0,
+        proved.some(({ cause }) => cause !== null) ? 8 : 0,
         expect.stringContaining('was run again on this computer'),
       ]);
     }

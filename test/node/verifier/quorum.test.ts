@@ -63,9 +63,11 @@ describe('a table', () => {
 
   test('has proofs and statements that meet a policy of quorum, unlike one with max', async () => {
     const trust = { ...devTrust, policy };
+    // The finished batch has a transfer from a missing account.
+    const { done, failed } = strong.scene.honest;
     for (const file of filesOf(strong)) {
       const report = await verify(file, { trust });
-      expect(report.code).toBeNull();
+      expect(report.verdict).toBe([done, failed].includes(file) ? 'failure-proved' : 'verified');
       expect(JSON.stringify(report.findings)).toMatch(
         /unless more than two thirds.* of some epoch .*forked/,
       );

@@ -1,9 +1,10 @@
 /** Extracts a fixture of a release or of frozen rules, and runs current commands on it in this process. */
 import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, globSync, statSync } from 'node:fs';
+import { cpSync, existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, vi } from 'vitest';
 import { commandsFor } from '../../../node/cli/commands.ts';
+import { otherRowCount } from '../../../protocol/receipt/table/rows-proof.ts';
 import { newPlace } from '../cli/anwansi-process.ts';
 import { runWords, type World } from '../cli/command-line.ts';
 import { readAnswers, words as split, unpackFiles } from './recording.ts';
@@ -69,10 +70,14 @@ export function useWorkspace() {
   async function replay(was: Answer): Promise<Answer> {
     const first = await ask(was.words);
     // The changelog of 0.9 has this step for the proofs of table format 1.
-    const is =
-      codeOf(first) === 'TABLE_OTHER_ROWS'
-        ? await ask([...was.words, '--allow-other-rows'])
-        : first;
+    const isRefused = codeOf(first) === 'TABLE_OTHER_ROWS';
+    const is = isRefused ? await ask([...was.words, '--allow-other-rows']) : first;
+    if (isRefused) {
+      // `attest` has its proof as the first argument.
+      const proof = readFileSync(path(was.words[Math.max(0, was.words.indexOf('--proof')) + 1]!));
+      const provedCount = (dataOf(is).rows as unknown[] | undefined)?.length ?? 1;
+      expect(otherRowCount(proof, provedCount), 'the refusal had a cause').toBeGreaterThan(0);
+    }
     const context = `${was.words.join(' ')}: ${JSON.stringify(is.documents.at(-1)!.errors)}`;
     expect([is.exitCode, codeOf(is)], context).toEqual([was.exitCode, codeOf(was)]);
     return is;

@@ -210,12 +210,14 @@ describe('hostile programs', () => {
     const command = childCommand(await probeHardening(), [directory]);
     const failures: string[] = [];
     const stuck = Promise.withResolvers<void>();
-    const [dismissed, killed, stopped] = ['dismissed', 'killed', 'stopped'].map((name) =>
+    const start = (name: string) =>
       startProcess(command, ({ kind, reason }) => {
         failures.push(`${name} ${kind}: ${reason}`);
         if (kind === 'stuck') stuck.resolve();
-      }),
-    );
+      });
+    const dismissed = start('dismissed');
+    const killed = start('killed');
+    const stopped = start('stopped');
     await Promise.all([dismissed!.ready, killed!.ready, stopped!.ready]);
     dismissed!.kill();
     process.kill(killed!.pid, 'SIGKILL');
