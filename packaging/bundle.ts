@@ -61,14 +61,19 @@ export function auditPageText(): string {
 /** esbuild can drop the unused parts of zod, which are half of the page, only from a namespace import. */
 const smallerZod: Plugin = {
   name: 'smaller zod',
-  setup: ({ onLoad }) =>
+  setup: ({ onLoad }) => {
+    // Every schema refers to this module, but only `toJSONSchema` calls it, and no page does that.
+    onLoad({ filter: /zod.v4.core.json-schema-processors\.js$/ }, () => ({
+      contents: 'module.exports = {};',
+    }));
     onLoad({ filter: /node.(api-schema|client).+\.ts$/ }, ({ path }) => ({
       loader: 'ts',
       contents: readFileSync(path, 'utf8').replace(
         /^import \{ z \} from '(zod|@hono\/zod-openapi)';$/m,
         "import * as z from 'zod';",
       ),
-    })),
+    }));
+  },
 };
 
 async function explorerScript(

@@ -12,19 +12,14 @@ import { chooseLimits } from '../client/preflight/fuel-limits.ts';
 import { type Items, noItems } from '../client/preflight/laws/runner.ts';
 import { type PaidTerms, paidTerms } from '../client/preflight/paid-combines.ts';
 import { newJobInput } from '../engines/reader/new-job-input.ts';
+import { countItems } from '../program/count-items.ts';
 import { ClientError } from '../program/error.ts';
 import { folderFiles } from '../program/files.ts';
 import { findFiles } from '../program/find-files.ts';
 import type { FuelLimits } from '../program/fuel.ts';
 import { checkParameters } from '../program/input.ts';
 import { refuseTableProgram } from '../program/kind.ts';
-import {
-  countItems,
-  expectedFuel,
-  type JobItems,
-  type Measured,
-  measureJob,
-} from '../program/measure.ts';
+import { expectedFuel, type JobItems, type Measured, measureJob } from '../program/measure.ts';
 import { takesFiles } from '../program/output.ts';
 import type { Program, SandboxedProgram } from '../program/program.ts';
 import { itemParts } from '../program/smaller-cut.ts';

@@ -1,8 +1,8 @@
 /** Measures a job: runs a few items, then combines and renders their values. */
 import { placeStates } from '../../protocol/execution/evaluate.ts';
-import { fuelCallMax, itemCountMax, slowItemMsMax } from '../../protocol/params.ts';
+import { fuelCallMax, slowItemMsMax } from '../../protocol/params.ts';
 import type { FailureClass, Files, ItemSource, LocalFailureClass } from '../base/interfaces.ts';
-import { ClientError } from './error.ts';
+import { measureFuel } from './count-items.ts';
 import { failingLines } from './failing-lines.ts';
 import type { FailingLines, ItemPlace } from './failure.ts';
 import { checkLimits, type FuelLimits, itemFuelMin, valueFuelMin } from './fuel.ts';
@@ -92,8 +92,6 @@ export type Measured = {
   readonly unrun: { readonly class: LocalFailureClass; readonly reason: string } | null;
 };
 
-/** Default fuel limit for measuring an item. Combines and rendering use a job's minimum limit. */
-export const measureFuel = 2n ** 33n;
 /** The maximum number of measured items, and the fuel and bytes after which no more are started. */
 export const measuredCountMax = 16;
 const measuredFuelMax = 2n ** 31n;
@@ -404,35 +402,4 @@ export function expectedFuel(
 export function slowItemMs({ items, combineMs }: Measured, fetchers = 1): number {
   const each = items.map(({ ms, bytes }) => ms + (fetchers * (bytes ?? 0)) / fetchedBytesPerMs);
   return Math.min(Math.ceil(Math.max(0, ...each) + combineMs), slowItemMsMax);
-}
-
-/**
- * The number of items that a program generates from its parameters.
- * @throws ClientError COUNT_FAILED, COUNT_OUT_OF_RANGE
- */
-export async function countItems({
-  executor,
-  programPath,
-  parameters,
-  signal,
-}: Pick<SandboxedProgram, 'programPath' | 'parameters' | 'signal'> & {
-  readonly executor: Pick<SandboxedProgram['executor'], 'count'>;
-}): Promise<number> {
-  const counted = await executor.count(programPath, parameters, signal, measureFuel);
-  if (counted.kind !== 'ok')
-    throw new ClientError({
-      code: 'COUNT_FAILED',
-      reason: counted.reason,
-      given: parameters.length > 0,
-    });
-  const { buffer, byteOffset } = counted.value;
-  const items = new DataView(buffer, byteOffset, 8).getBigUint64(0);
-  if (items < 1n || items > BigInt(itemCountMax))
-    throw new ClientError({
-      code: 'COUNT_OUT_OF_RANGE',
-      // Shows a negative count as negative, not as a number above 2^63.
-      items: String(BigInt.asIntN(64, items)),
-      itemsMax: itemCountMax,
-    });
-  return Number(items);
 }

@@ -3,9 +3,9 @@ import { concatBytes, lineFeed, sameBytes } from '../../protocol/bytes.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { type InputForm, programForm } from '../../protocol/input/form.ts';
 import { headerLength } from '../../protocol/input/input.ts';
-import { shownBytes } from './laws.ts';
 import type { JobItems, Measured } from './measure.ts';
 import type { SandboxedProgram } from './program.ts';
+import { shownBytes } from './shown-bytes.ts';
 
 /** Splits an item by lines into up to `countMax` items. Each repeats the header row, if there is one. */
 export function itemParts(item: Uint8Array, form: InputForm, countMax: number): Uint8Array[] {

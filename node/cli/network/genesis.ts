@@ -141,8 +141,12 @@ export const genesisNew = defineCommand({
     if (values.open && values.closed)
       throw usageError('--open contradicts --closed', 'Give only one of them.');
     const isClosed = !values.open;
-    const { makeGenesis, readParameters, readValidator, safeBond, trustOf, defaultPolicy } =
-      await import('../../validator/operator/genesis.ts');
+    const { readValidator, trustOf, defaultPolicy } = await import(
+      '../../validator/operator/genesis.ts'
+    );
+    const { makeGenesis, readParameters, safeBond } = await import(
+      '../../validator/operator/new-genesis.ts'
+    );
     const isFree =
       values.contracts === 'none' && values.account.every((one) => /=[0,]+$/.test(one));
     const rules = values.rules ?? (isFree ? freeRules : defaultRules);

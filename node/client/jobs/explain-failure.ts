@@ -1,8 +1,8 @@
 /** Finds out why a job failed, since validators report only that it did, and lets its engine explain. */
 import type { JobFailure } from '../../../protocol/receipt/job/audit.ts';
+import { measureFuel } from '../../program/count-items.ts';
 import { ClientError } from '../../program/error.ts';
 import { checkParameters, type ReadItem } from '../../program/input.ts';
-import { measureFuel } from '../../program/measure.ts';
 import type { Explanation, JobFault, JobWork } from './engine.ts';
 import type { DataSetItems } from './host.ts';
 import type { JobSession } from './plan.ts';

@@ -25,17 +25,12 @@ import { featuresOf } from '../../../protocol/versions.ts';
 import { freshNonce } from '../../api-schema/nonce.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
 import { rewriterFields } from '../../program/admitted.ts';
+import { countItems } from '../../program/count-items.ts';
 import { ClientError } from '../../program/error.ts';
 import { type FuelLimits, limitsOf } from '../../program/fuel.ts';
 import { checkParameters, type JobInput } from '../../program/input.ts';
 import { keptSubtasks } from '../../program/kept-outputs.ts';
-import {
-  countItems,
-  type JobItems,
-  type Measured,
-  measureJob,
-  slowItemMs,
-} from '../../program/measure.ts';
+import { type JobItems, type Measured, measureJob, slowItemMs } from '../../program/measure.ts';
 import { programOutput } from '../../program/output.ts';
 import type { Program, SandboxedProgram } from '../../program/program.ts';
 import { trySmallerCut } from '../../program/smaller-cut.ts';

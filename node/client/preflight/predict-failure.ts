@@ -17,9 +17,9 @@ import type { FailingLines, PredictedFailure } from '../../program/failure.ts';
 import { type FuelLimits, formatFuel } from '../../program/fuel.ts';
 import type { JobInput } from '../../program/input.ts';
 import { summedBytes } from '../../program/kept-outputs.ts';
-import { shownBytes, wholeLetters } from '../../program/laws.ts';
 import type { Measured, MeasuredItem } from '../../program/measure.ts';
 import { programOutput } from '../../program/output.ts';
+import { shownBytes, wholeLetters } from '../../program/shown-bytes.ts';
 import { withTraceback } from '../../program/traceback.ts';
 
 const codes = {

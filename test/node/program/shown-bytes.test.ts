@@ -4,7 +4,7 @@
 import { isUtf8 } from 'node:buffer';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { shownBytes, wholeLetters } from '../../../node/program/laws.ts';
+import { shownBytes, wholeLetters } from '../../../node/program/shown-bytes.ts';
 import { bytes } from '../../support/execution/sandbox.ts';
 
 test('text is shown quoted and escaped, and other bytes in hexadecimal', () => {

@@ -3,15 +3,9 @@ import { isUtf8 } from 'node:buffer';
 import { hex } from '../../../../protocol/bytes.ts';
 import { formatCid } from '../../../../protocol/merkle/cid.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
-import {
-  formula,
-  type LawName,
-  lawNames,
-  lawTexts,
-  letter,
-  shownBytes,
-} from '../../../program/laws.ts';
+import { formula, type LawName, lawNames, lawTexts, letter } from '../../../program/laws.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
+import { shownBytes } from '../../../program/shown-bytes.ts';
 import type { Check } from './check.ts';
 import type { FailedOrigin } from './generate.ts';
 import { numberFault } from './numbers.ts';

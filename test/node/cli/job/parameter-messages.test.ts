@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { codeEntry } from '../../../../node/base/codes.ts';
 import { flagOf } from '../../../../node/cli/frame/command.ts';
 import { submitJob } from '../../../../node/client/jobs/submit.ts';
-import { countItems } from '../../../../node/program/measure.ts';
+import { countItems } from '../../../../node/program/count-items.ts';
 import { bytes, never } from '../../../support/execution/sandbox.ts';
 
 const counted = (outcome: object, parameters: string) =>

@@ -15,9 +15,9 @@ import {
   adoptGenesis,
   genesisOf,
   readGenesis,
-  readParameters,
   readValidator,
 } from '../../../../node/validator/operator/genesis.ts';
+import { readParameters } from '../../../../node/validator/operator/new-genesis.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import {
   devParameters,
