@@ -11,6 +11,8 @@ import type { ProgramChange, SurveyedProgram } from './survey.ts';
 const stranger = '0'.repeat(64);
 const probeId = 'probe';
 
+const shown = (caller: string): string => (caller === stranger ? "the writer's key" : caller);
+
 type ProbedCaller = { caller: string | null; readsRows: boolean };
 
 const transactionOf = ({ outline: { operations } }: SurveyedProgram): string | undefined =>
@@ -78,7 +80,10 @@ export async function callerDangers(
   for (const writer of writers.slice(0, writerCountMax)) {
     const [{ caller: old }, { caller }] = await probeBoth(writer);
     if (old !== null && caller !== null && old !== caller && (mayGetIds || live.has(old)))
-      return dangerOf(`ids.caller would return ${caller} in place of ${old}`, 'keep the old name');
+      return dangerOf(
+        `ids.caller would return ${shown(caller)} in place of ${shown(old)}`,
+        'keep the old name',
+      );
     for (const one of [old, caller]) unexplained.delete(one!);
   }
   if (before === undefined || after === undefined) return [];
