@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, request as httpRequest } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { orderResultCodec, orderResultType } from '../../../node/api-schema/order-result.ts';
@@ -320,7 +321,7 @@ test('`table apply --refusals` does not exit with 0 if it cannot get the outcome
   }).listen(0, '127.0.0.1');
   onTestFinished(() => void proxy.close().closeAllConnections());
   await once(proxy, 'listening');
-  const api = `http://127.0.0.1:${proxy.address().port}`;
+  const api = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
   const { exitCode, err } = await command(
     'apply sums unlisted.jsonl --refusals lost.txt',
     () => {},

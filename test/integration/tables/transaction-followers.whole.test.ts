@@ -144,7 +144,8 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
 
     const snapshot = () => Object.fromEntries(rows) as ModelRows;
     const versions = [{}, snapshot()];
-    const messages = [];
+    const messages: { version: number; place: number; cause: unknown; [field: string]: unknown }[] =
+      [];
     const orders: EndedOrder[] = [];
     const failing = ['refuse', 'throw', 'loop', 'deep'].map(
       (verb): ScriptedLine => [
@@ -236,13 +237,14 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
 
     writeFileSync(join(directory, 'trust.json'), await session.node.trust());
     const last = orders.at(-1)!;
-    const ofGroup = ({ record }) =>
+    const ofGroup = ({ record }: EndedOrder) =>
       messages.filter(({ version }) => version === record.version + 1);
-    const ofOrder = (order) => ofGroup(order).filter(({ place }) => place === order.place);
+    const ofOrder = (order: EndedOrder) =>
+      ofGroup(order).filter(({ place }) => place === order.place);
     for (const [proved, receipt] of [
-      [ofOrder(orders[0]), await receiptOf(table, orders[0]!)],
+      [ofOrder(orders[0]!), await receiptOf(table, orders[0]!)],
       [ofOrder(last), await receiptOf(table, last)],
-      [ofGroup(orders[1]), await session.ask.receipt(table, orders[1]!.record.number)],
+      [ofGroup(orders[1]!), await session.ask.receipt(table, orders[1]!.record.number)],
     ] as const) {
       writeFileSync(join(directory, 'receipt'), receipt);
       const { exitCode, out, err } = await command(
