@@ -10,7 +10,7 @@ import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules, latestRules } from '../../../protocol/versions.ts';
-import { type Status, stallMs } from '../../api-schema/schemas.ts';
+import type { Status } from '../../api-schema/schemas.ts';
 import { fired, poll } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
 import { limitHeapGrowth } from '../../base/heap.ts';
@@ -198,6 +198,10 @@ export const dev = defineCommand({
   },
 });
 
+/** Half of the age from which readers reject a block. */
+const recentMs = 10_000;
+const readableMsMax = 20_000;
+
 /** A resumed network first serves the block at which it stopped, which readers reject as too old. */
 async function untilReadable(api: string, signal: AbortSignal): Promise<void> {
   let firstHeight: number | undefined;
@@ -205,10 +209,10 @@ async function untilReadable(api: string, signal: AbortSignal): Promise<void> {
     const { final } = (await (await fetch(`${api}/v1/status`, { signal })).json()) as Status;
     firstHeight ??= final.height;
     // Chain time can lag for long after an outage, and the next block may have been certified before it.
-    return Date.now() - final.timeMs < stallMs / 2 || final.height > firstHeight + 1 || undefined;
+    return Date.now() - final.timeMs < recentMs || final.height > firstHeight + 1 || undefined;
   };
   // A network that makes no progress is announced anyway, so that you can ask for its status.
-  await poll(check, { intervalMs: 50, timeoutMs: stallMs, signal }).catch(() => undefined);
+  await poll(check, { intervalMs: 50, timeoutMs: readableMsMax, signal }).catch(() => undefined);
 }
 
 /** Prints how to use this network, and how to join it. */

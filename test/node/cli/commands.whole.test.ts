@@ -133,7 +133,7 @@ describe('explain', () => {
 
 /** Third-party codes and names of environment variables. */
 const foreign =
-  /^(LEVEL|ERR|ANWANSI|CARGO|RUSTUP)_|^(FIND_NODE|PEER_RESPONSE|PGCONNECT_TIMEOUT|(HTTPS?|NO)_PROXY|\w*BYTE_ARRAY|(DICTIONARY|INDEX)_PAGE)$/;
+  /^(LEVEL|ERR|ANWANSI|CARGO|RUSTUP)_|^(DYNAMIC_SERVER_USAGE|FIND_NODE|PEER_RESPONSE|PGCONNECT_TIMEOUT|(HTTPS?|NO)_PROXY|\w*BYTE_ARRAY|(DICTIONARY|INDEX)_PAGE)$/;
 
 /** Finds upper-case literals that are used as a code or contain an underscore. */
 function codesIn(text: string): string[] {
