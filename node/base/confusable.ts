@@ -18,9 +18,10 @@ const otherScripts: readonly (readonly [word: RegExp, distinct: RegExp])[] = [
     /[^\u4e00\u4e28\u4e36\u4e3f\u30ce\u30fc]/u,
   ],
   [/^[\uac00-\ud7a3]+$/u, /./u],
-  ...['Devanagari', 'Bengali', 'Tamil', 'Thai', 'Ethiopic'].map(
-    (script) => [new RegExp(`^\\p{Script=${script}}+$`, 'u'), /\p{L}.*\p{L}/u] as const,
-  ),
+  [
+    /^(?:\p{sc=Devanagari}+|\p{sc=Bengali}+|\p{sc=Tamil}+|\p{sc=Thai}+|\p{sc=Ethiopic}+)$/u,
+    /\p{L}\P{L}*\p{L}/u,
+  ],
 ];
 
 /** Whether a run of letters has one script and the usual encoding, as `José` and `Иван` do. */

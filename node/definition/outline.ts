@@ -78,7 +78,10 @@ export function outlineOf({ data, operations }: TableDefinition): DefinitionOutl
 
 /** The bundler may append a number to any variable, for which it turns `{ email }` into `{ email: email2 }`. */
 function codeOf(text: string): number {
-  const unnumbered = text.replace(/(?<![\w$'"`])(?<![^.]\.)([A-Za-z_$][\w$]*?)\d+\b/g, '$1');
+  const unnumbered = text.replace(
+    /(?<![\w$'"`])(?<![^.]\.)([A-Za-z_$](?:[\w$]*[A-Za-z_$])?)\d+\b/g,
+    '$1',
+  );
   return textHash(unnumbered.replace(/([{,]\s*)([\w$]+):\s*\2(?=\s*[,}=])/g, '$1$2'));
 }
 
