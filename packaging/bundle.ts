@@ -64,7 +64,8 @@ const smallerZod: Plugin = {
   setup: ({ onLoad }) => {
     // Every schema refers to this module, but only `toJSONSchema` calls it, and no page does that.
     onLoad({ filter: /zod.v4.core.json-schema-processors\.js$/ }, () => ({
-      contents: 'module.exports = {};',
+      loader: 'empty',
+      contents: '',
     }));
     onLoad({ filter: /node.(api-schema|client).+\.ts$/ }, ({ path }) => ({
       loader: 'ts',
