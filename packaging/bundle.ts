@@ -20,7 +20,14 @@ const refutingCodes = codeCatalogue
   .filter(({ exitCode }) => exitCode === codeEntry('TABLE_ANSWER_WRONG')!.exitCode)
   .map(({ code }) => code);
 
-const common = { absWorkingDir: root, bundle: true, minify: true, write: false } as const;
+const common = {
+  absWorkingDir: root,
+  bundle: true,
+  minify: true,
+  write: false,
+  // This empties `mark` in protocol/assert.ts, so the bundler removes its calls.
+  dropLabels: ['IN_TESTS'],
+} satisfies BuildOptions;
 
 function bundle(options: BuildOptions): string {
   return buildSync({ ...common, ...options }).outputFiles![0]!.text;

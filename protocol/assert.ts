@@ -24,7 +24,8 @@ let observer: ((line: string) => void) | null = null;
 
 /** Names the line of `spec/protocol/` that a branch implements. Has no effect outside of tests. */
 export function mark(line: string): void {
-  if (observer !== null) observer(line);
+  // biome-ignore lint/correctness/noUnusedLabels lint/suspicious/noConfusingLabels: see packaging/bundle.ts
+  IN_TESTS: if (observer !== null) observer(line);
 }
 
 /** Reports to a test which lines are reached; `null` stops that. */
