@@ -116,7 +116,18 @@ export {
   type UserSigner,
 } from './requests/signers.ts';
 export type { OwnerSettings } from './tables/admin/owners.ts';
+export type {
+  AppliedBatch,
+  ApplyProgress,
+  TicketKeeper,
+  TransitionOptions,
+} from './tables/batches/apply.ts';
+export type { AppliedPiece, TransactionReply } from './tables/batches/result.ts';
+export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/calls/queue.ts';
 export type { DryRunOptions, DryRunResult } from './tables/local/dry-run.ts';
+export type { WriteDeadline } from './tables/order/deadline.ts';
+export type { BatchTicket } from './tables/order/follow.ts';
+export type { WriteError } from './tables/order/write-error.ts';
 export {
   committedField,
   createGroupKey,
@@ -141,17 +152,6 @@ export {
   type TableSettings,
   type TablesOptions,
 } from './tables/tables.ts';
-export type {
-  AppliedBatch,
-  ApplyProgress,
-  TicketKeeper,
-  TransitionOptions,
-} from './tables/write/apply.ts';
-export type { BatchTicket } from './tables/write/follow.ts';
-export type { AppliedPiece, TransactionReply } from './tables/write/result.ts';
-export type { WriteDeadline } from './tables/write/write-deadline.ts';
-export type { WriteError } from './tables/write/write-error.ts';
-export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/writer/writer.ts';
 export type { BulkCallOptions } from './typed/access.ts';
 export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';

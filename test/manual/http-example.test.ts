@@ -4,7 +4,7 @@ import { createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { createBidder } from '../../node/api-schema/bids.ts';
-import { attemptTag } from '../../node/client/tables/write/ids.ts';
+import { attemptTag } from '../../node/client/tables/batches/ids.ts';
 import { oneBatch } from '../../node/verifier/tables/batch.ts';
 import {
   type Action,

@@ -6,7 +6,7 @@ import {
 } from '../../../node/authoring/memory-table/memory-access.ts';
 import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
 import { zeroAddress } from '../../../node/authoring/table-test-file.ts';
-import { hintByte } from '../../../node/client/tables/writer/hints.ts';
+import { hintByte } from '../../../node/client/tables/calls/hints.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import type { TableClient } from '../../../node/client/typed/client-types.ts';
 import type { TableDefinition } from '../../../node/definition/types.ts';

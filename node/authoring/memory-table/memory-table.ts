@@ -10,7 +10,7 @@ import { hash } from '../../../protocol/crypto/hash.ts';
 import { transactionFuel } from '../../base/defaults.ts';
 import type { Executor } from '../../base/interfaces.ts';
 import { type RequestSigner, signerId } from '../../client/requests/request.ts';
-import { checkTerms } from '../../client/tables/write/request.ts';
+import { checkTerms } from '../../client/tables/batches/request.ts';
 import { typedClient } from '../../client/typed/client.ts';
 import type { TableClient } from '../../client/typed/client-types.ts';
 import { outlineKey } from '../../client/typed/outline.ts';

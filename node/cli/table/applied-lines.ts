@@ -1,11 +1,11 @@
 /** The text that reports a batch. It has the program's words, so print it with `printResult`. */
 import { total } from '../../../protocol/big-integers.ts';
 import { cutText } from '../../base/text.ts';
+import type { BatchCost } from '../../client/tables/batches/cost.ts';
+import type { AppliedBatch } from '../../client/tables/batches/result.ts';
 import type { DryRunResult } from '../../client/tables/local/dry-run.ts';
 import type { TableRefusal } from '../../client/tables/read/read.ts';
 import { howMany, tallyText, versionText } from '../../client/tables/text.ts';
-import type { BatchCost } from '../../client/tables/write/batch-cost.ts';
-import type { AppliedBatch } from '../../client/tables/write/result.ts';
 import { refusedRequests } from './refusals-file.ts';
 
 /** Limits how many refusals and replies are printed, how many logged lines, and the length of each reply but a single one. */

@@ -1,12 +1,12 @@
 /** Runs each kind of operation for `table call`, and prints its result. */
 
 import { counted, plainText, shellWord, withoutControls } from '../../base/text.ts';
+import type { AppliedBatch } from '../../client/tables/batches/result.ts';
+import { writerDeps } from '../../client/tables/batches/step-writer.ts';
+import { batchName, type TicketKeeper } from '../../client/tables/batches/tickets.ts';
+import { openWriter } from '../../client/tables/calls/queue.ts';
 import { proveOutcome } from '../../client/tables/read/outcome-proof.ts';
 import type { TableSession } from '../../client/tables/session.ts';
-import type { AppliedBatch } from '../../client/tables/write/result.ts';
-import { batchName, type TicketKeeper } from '../../client/tables/write/tickets.ts';
-import { writerDeps } from '../../client/tables/writer/deps.ts';
-import { openWriter } from '../../client/tables/writer/writer.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import { buildIndexes, runBulkOperation } from '../../client/typed/bulk-calls.ts';
 import { attemptTransaction, type OperationOutcome } from '../../client/typed/calls.ts';

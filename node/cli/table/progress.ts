@@ -1,7 +1,7 @@
 /** The progress display of commands that send batches to a table. */
 import type { TableView } from '../../api-schema/table-views.ts';
+import type { ApplyProgress } from '../../client/tables/batches/apply.ts';
 import { howMany, redrawText, stageText } from '../../client/tables/text.ts';
-import type { ApplyProgress } from '../../client/tables/write/apply.ts';
 import type { Context } from '../frame/command.ts';
 import { shortWorkMs } from '../frame/print-work.ts';
 

@@ -19,8 +19,8 @@ import { flushFolder, makeFolder } from '../../base/folders.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { parseJson } from '../../client/http/transport.ts';
-import type { BatchTicket } from '../../client/tables/write/follow.ts';
-import type { TicketKeeper } from '../../client/tables/write/tickets.ts';
+import type { TicketKeeper } from '../../client/tables/batches/tickets.ts';
+import type { BatchTicket } from '../../client/tables/order/follow.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 
 const term = z.string().nullable().exactOptional();

@@ -14,7 +14,7 @@ import { collectionOfKey } from '../../definition/moves.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { markerPrefix } from '../requests/request.ts';
-import type { TableEdit } from '../tables/write/request.ts';
+import type { TableEdit } from '../tables/batches/request.ts';
 import type { OpenedVersion } from '../typed/access.ts';
 import { outlineIn } from '../typed/outline.ts';
 import { scanPages } from '../typed/scan.ts';

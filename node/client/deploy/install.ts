@@ -20,13 +20,13 @@ import { headToConfigure, replaceSettings, requestedControl } from '../tables/ad
 import { checkProgramSeparator } from '../tables/admin/definitions.ts';
 import { rowsOfNewTable } from '../tables/admin/load.ts';
 import { changesControl } from '../tables/admin/owners.ts';
+import type { EditGuard } from '../tables/batches/request.ts';
+import { writerDeps } from '../tables/batches/step-writer.ts';
+import { openWriter } from '../tables/calls/queue.ts';
+import { checkInstallable, programOf } from '../tables/entry.ts';
 import type { NewTable, TableSettings } from '../tables/options.ts';
 import { nullIfUnavailable } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
-import { checkInstallable, programOf } from '../tables/write/entry.ts';
-import type { EditGuard } from '../tables/write/request.ts';
-import { writerDeps } from '../tables/writer/deps.ts';
-import { openWriter } from '../tables/writer/writer.ts';
 import type { OpenedVersion } from '../typed/access.ts';
 import { deploymentAccess } from '../typed/network.ts';
 import { type OutlinedSandbox, outlineIn } from '../typed/outline.ts';

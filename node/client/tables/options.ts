@@ -17,9 +17,9 @@ import {
 import type { TrustOption } from '../trust-option.ts';
 import type { TableFormatOptions } from './admin/formats.ts';
 import type { OwnerSettings } from './admin/owners.ts';
+import type { ApplyProgress, TransitionOptions } from './batches/apply.ts';
+import type { WriteDeadline } from './order/deadline.ts';
 import type { TableAuditOptions } from './read/audit.ts';
-import type { ApplyProgress, TransitionOptions } from './write/apply.ts';
-import type { WriteDeadline } from './write/write-deadline.ts';
 
 /** The options of `openTables`. */
 export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {

@@ -21,10 +21,10 @@ import { ApiError } from '../http/error.ts';
 import type { Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 import type { SpaceWarner } from './low-space.ts';
+import { asWriteError } from './order/write-error.ts';
 import { type NodeSession, proveChange, readLatest } from './recency.ts';
-import { asWriteError } from './write/write-error.ts';
 
-/** See `write/order-basis.ts`. Only the head is proved. The times are those of this computer. */
+/** See `order/basis.ts`. Only the head is proved. The times are those of this computer. */
 export type OrderBasis = {
   readonly head: TableHead;
   readonly status: Status;

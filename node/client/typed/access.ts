@@ -7,11 +7,11 @@ import type { TableBatch, TableMessage } from '../../verifier/tables/batch.ts';
 import type { AgeOfBlock } from '../http/latest.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { RequestScope, SignedRequest } from '../requests/request.ts';
+import type { TransitionOptions } from '../tables/batches/request.ts';
+import type { AppliedBatch } from '../tables/batches/result.ts';
+import type { WriteOutcome, WriterSendOptions } from '../tables/calls/queue.ts';
+import type { WriteDeadline } from '../tables/order/deadline.ts';
 import type { TrieOpener } from '../tables/read/version-reader.ts';
-import type { TransitionOptions } from '../tables/write/request.ts';
-import type { AppliedBatch } from '../tables/write/result.ts';
-import type { WriteDeadline } from '../tables/write/write-deadline.ts';
-import type { WriteOutcome, WriterSendOptions } from '../tables/writer/writer.ts';
 
 /** How recent the version of a read must be. */
 export type RecencyOptions = {

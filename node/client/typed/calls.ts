@@ -9,8 +9,8 @@ import { anyAge } from '../http/proved.ts';
 import { parseRequest } from '../requests/parse.ts';
 import type { RequestSigner, SignedRequest } from '../requests/request.ts';
 import { signWithLifetime } from '../requests/requests.ts';
-import type { WriteDeadline } from '../tables/write/write-deadline.ts';
-import { asWriteError } from '../tables/write/write-error.ts';
+import type { WriteDeadline } from '../tables/order/deadline.ts';
+import { asWriteError } from '../tables/order/write-error.ts';
 import type { TableAccess } from './access.ts';
 import { callFailed, RefusalError } from './errors.ts';
 

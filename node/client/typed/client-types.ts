@@ -18,7 +18,7 @@ import type {
 import type { TableRow } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
-import type { WriteDeadline } from '../tables/write/write-deadline.ts';
+import type { WriteDeadline } from '../tables/order/deadline.ts';
 import type { BulkCallOptions, ReadPoint, RecencyOptions, TicketedOptions } from './access.ts';
 import type { BulkOutcome } from './bulk-calls.ts';
 import type { OnceOptions, OperationOutcome, SigningOptions } from './calls.ts';

@@ -23,6 +23,7 @@ import type {
 import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
+import type { WriteDeadline } from '../tables/order/deadline.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
 import {
   namedTable,
@@ -31,7 +32,6 @@ import {
   type TableAccount,
   tableAccountOf,
 } from '../tables/tables.ts';
-import type { WriteDeadline } from '../tables/write/write-deadline.ts';
 import type { TrustOption } from '../trust-option.ts';
 import type { RecencyOptions, TableAccess } from './access.ts';
 import { buildIndexes, runBulkOperation } from './bulk-calls.ts';

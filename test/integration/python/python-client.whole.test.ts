@@ -17,7 +17,7 @@ import {
   transact,
   verify,
 } from '../../../node/client/index.ts';
-import { attemptTag } from '../../../node/client/tables/write/ids.ts';
+import { attemptTag } from '../../../node/client/tables/batches/ids.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';

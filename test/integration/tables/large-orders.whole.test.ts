@@ -9,14 +9,14 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
+import { writerDeps } from '../../../node/client/tables/batches/step-writer.ts';
+import { openWriter, type TableWriter } from '../../../node/client/tables/calls/queue.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import {
   openSession,
   type TableAccount,
   tableAccountOf,
 } from '../../../node/client/tables/tables.ts';
-import { writerDeps } from '../../../node/client/tables/writer/deps.ts';
-import { openWriter, type TableWriter } from '../../../node/client/tables/writer/writer.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';

@@ -13,14 +13,14 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/tempo
 import { tableCommands } from '../../../node/cli/table/table.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
+import { attemptTag } from '../../../node/client/tables/batches/ids.ts';
+import type { BatchTicket } from '../../../node/client/tables/order/follow.ts';
 import {
   openSession,
   openTables,
   type TableAccount,
   tableAccountOf,
 } from '../../../node/client/tables/tables.ts';
-import type { BatchTicket } from '../../../node/client/tables/write/follow.ts';
-import { attemptTag } from '../../../node/client/tables/write/ids.ts';
 import { rowHistory } from '../../../pages/explorer/workers/row-history.ts';
 import { rowMessages } from '../../../pages/explorer/workers/row-messages.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';

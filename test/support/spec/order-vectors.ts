@@ -1,5 +1,5 @@
 /** Generates spec/vectors/orders.json: the queue of orders, the sweep, and the ids of writes and decisions. */
-import { attemptTag } from '../../../node/client/tables/write/ids.ts';
+import { attemptTag } from '../../../node/client/tables/batches/ids.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';

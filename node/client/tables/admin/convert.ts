@@ -11,13 +11,13 @@ import { queueFee } from '../../../../protocol/ledger/tables/tables.ts';
 import { conversionRequest, isConversion } from '../../../../protocol/table/encoding/change.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { affordableBudget, conversionBudget } from '../batches/budget.ts';
+import type { TransitionOptions } from '../batches/request.ts';
+import { type AppliedBatch, costOf, resultOf } from '../batches/result.ts';
+import { followBatch } from '../order/follow.ts';
+import { asWriteError } from '../order/write-error.ts';
 import { latestHead, wrongAnswer } from '../read/read.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
-import { affordableBudget, conversionBudget } from '../write/budget.ts';
-import { followBatch } from '../write/follow.ts';
-import type { TransitionOptions } from '../write/request.ts';
-import { type AppliedBatch, costOf, resultOf } from '../write/result.ts';
-import { asWriteError } from '../write/write-error.ts';
 import { checkHasFormat2 } from './formats.ts';
 import { checkApproved } from './owners.ts';
 

@@ -17,9 +17,9 @@ import { featuresOf } from '../../../../protocol/versions.ts';
 import { poll } from '../../../base/async.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
+import { provedAfter } from '../order/follow.ts';
 import { wrongAnswer } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import { provedAfter } from '../write/follow.ts';
 
 /** Who controls a table. These settings need protocol version 5. */
 export type OwnerSettings = {

@@ -3,11 +3,11 @@
 import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { wait } from '../../../base/async.ts';
+import { namesBatch } from '../batches/result.ts';
+import { type BatchTicket, followOrder, provedAfter } from '../order/follow.ts';
+import type { OrderRequest } from '../order/send.ts';
 import { nullIfUnavailable } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import { type BatchTicket, followOrder, provedAfter } from '../write/follow.ts';
-import type { OrderRequest } from '../write/order.ts';
-import { namesBatch } from '../write/result.ts';
 
 /** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
 const rulesRetries = { count: 80, ms: 250 };

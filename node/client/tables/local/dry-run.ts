@@ -16,24 +16,24 @@ import { transactionFuel } from '../../../base/defaults.ts';
 import { TableHostError } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { type ChangedRows, firstChanges } from '../read/changed-rows.ts';
-import { provedRow, refusalsIn, type TableRefusal } from '../read/read.ts';
-import type { TableSession } from '../session.ts';
-import { limitsOf, nameOfBatch } from '../write/bulk.ts';
-import { checkFitsOneOrder, checkInstallable, entryFor, knownProgram } from '../write/entry.ts';
-import { type BatchPiece, pieceCutter } from '../write/pieces.ts';
+import { limitsOf, nameOfBatch } from '../batches/bulk.ts';
+import { type BatchPiece, pieceCutter } from '../batches/pieces.ts';
 import {
   checkAccepted,
   checkedRequest,
   type GuardedOptions,
   type TransitionOptions,
-} from '../write/request.ts';
+} from '../batches/request.ts';
 import {
   type AppliedBatch,
   failureError,
   type TransactionReply,
   transactionOutcomes,
-} from '../write/result.ts';
+} from '../batches/result.ts';
+import { checkFitsOneOrder, checkInstallable, entryFor, knownProgram } from '../entry.ts';
+import { type ChangedRows, firstChanges } from '../read/changed-rows.ts';
+import { provedRow, refusalsIn, type TableRefusal } from '../read/read.ts';
+import type { TableSession } from '../session.ts';
 import { groupOfBatches, localRerun, runGroupLocally } from './local-group.ts';
 import { runOnVersion } from './reexecute.ts';
 import type { SampledWork } from './sample.ts';

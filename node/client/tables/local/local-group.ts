@@ -14,9 +14,9 @@ import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
 import { type UnpricedStart, unpricedGroup } from '../../../program/local-table.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
+import { fuelForTransactions } from '../calls/size.ts';
+import { programOf } from '../entry.ts';
 import type { TableSession } from '../session.ts';
-import { programOf } from '../write/entry.ts';
-import { fuelForTransactions } from '../writer/large-size.ts';
 import { type LocalTableRun, runOnVersion, type TransitionRerun } from './reexecute.ts';
 
 /** The outcome and the note of each message of an order. */

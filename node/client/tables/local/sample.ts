@@ -14,9 +14,9 @@ import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { ApiError } from '../../http/error.ts';
+import { programOf } from '../entry.ts';
 import { openRows } from '../read/version.ts';
 import type { TableSession } from '../session.ts';
-import { programOf } from '../write/entry.ts';
 
 /** Number of messages sampled per round. Each may need a page. */
 const sampleCount = 16;

@@ -10,8 +10,8 @@ import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import type { FailureCause, OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { nullIfCode } from '../../http/error.ts';
+import { provedOutcomes } from '../batches/result.ts';
 import type { TableSession } from '../session.ts';
-import { provedOutcomes } from '../write/result.ts';
 import { stateProofIn } from './many-rows.ts';
 import { audited, auditedProof, type ProvedRecord, wrongAnswer } from './read.ts';
 

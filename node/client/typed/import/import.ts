@@ -18,7 +18,7 @@ import {
   type TableMessage,
 } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
-import { asWriteError } from '../../tables/write/write-error.ts';
+import { asWriteError } from '../../tables/order/write-error.ts';
 import type { BulkCallOptions, SentBatch, TableAccess } from '../access.ts';
 import { type BulkOutcome, bulkOutcomeOf } from '../bulk-calls.ts';
 import { checkedRows, type ImportCheck } from './check.ts';

@@ -8,7 +8,7 @@ import { pieceSaver, writeRefusals } from '../../../../node/cli/table/refusals-f
 import {
   type AppliedPiece,
   transactionOutcomes,
-} from '../../../../node/client/tables/write/result.ts';
+} from '../../../../node/client/tables/batches/result.ts';
 import { newPlace } from '../../../support/cli/anwansi-process.ts';
 
 const signer = 'a'.repeat(64);

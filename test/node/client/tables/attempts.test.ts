@@ -11,8 +11,8 @@ import {
   nextAttempt,
   resendCountMax,
   type WriteAttempt,
-} from '../../../../node/client/tables/write/attempts.ts';
-import { WriteFate } from '../../../../node/client/tables/write/fate.ts';
+} from '../../../../node/client/tables/order/attempts.ts';
+import { WriteFate } from '../../../../node/client/tables/order/outcome.ts';
 
 function combinations<const T extends Record<string, readonly unknown[]>>(choices: T) {
   return Object.entries(choices).reduce<object[]>(

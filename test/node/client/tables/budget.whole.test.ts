@@ -1,7 +1,7 @@
 // Goal: the budget that the client computes from a right forecast pays for a bulk batch or a conversion.
 // Method: apply each with that budget on a bare ledger, and with a smaller one, which must fail.
 import { expect, test } from 'vitest';
-import { budgetFor, conversionBudget } from '../../../../node/client/tables/write/budget.ts';
+import { budgetFor, conversionBudget } from '../../../../node/client/tables/batches/budget.ts';
 import { linesOf } from '../../../support/tables/model.ts';
 import { endOf, TableWorld } from '../../../support/tables/world.ts';
 

@@ -3,8 +3,8 @@
 // Method: a model of a table with the limits of a large order, behind a line, in virtual time.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { AppliedBatch } from '../../../../node/client/tables/write/apply.ts';
-import { openWriter, type WriterDeps } from '../../../../node/client/tables/writer/writer.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/batches/apply.ts';
+import { openWriter, type WriterDeps } from '../../../../node/client/tables/calls/queue.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
 import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';

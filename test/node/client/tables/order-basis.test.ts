@@ -2,7 +2,7 @@
 // rules 7 they do not, and an order that expires in an overlong queue pays.
 // Method: ask with the status of a node that has heard from three or four validators.
 import { expect, test } from 'vitest';
-import { waitsForDownSeat } from '../../../../node/client/tables/write/order-basis.ts';
+import { waitsForDownSeat } from '../../../../node/client/tables/order/basis.ts';
 
 test.each([
   [6, [0, 1, 2], true],

@@ -3,16 +3,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { abortable } from '../../../../node/base/async.ts';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
-import { searchPacer } from '../../../../node/client/tables/local/sources.ts';
 import {
   type AppliedBatch,
   transactionOutcomes,
-} from '../../../../node/client/tables/write/result.ts';
-import {
-  declaredFuel,
-  fuelForTransactions,
-} from '../../../../node/client/tables/writer/large-size.ts';
-import { openWriter, type WriterDeps } from '../../../../node/client/tables/writer/writer.ts';
+} from '../../../../node/client/tables/batches/result.ts';
+import { openWriter, type WriterDeps } from '../../../../node/client/tables/calls/queue.ts';
+import { declaredFuel, fuelForTransactions } from '../../../../node/client/tables/calls/size.ts';
+import { searchPacer } from '../../../../node/client/tables/local/sources.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 

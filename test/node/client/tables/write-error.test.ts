@@ -2,9 +2,9 @@
 // Method: errors with and without the receipt of a failed attempt.
 import { expect, test } from 'vitest';
 import type { Client } from '../../../../node/client/http/http.ts';
-import { adviseOfExpiry, type SentOrder } from '../../../../node/client/tables/write/order.ts';
-import { explainTimeout } from '../../../../node/client/tables/write/write-deadline.ts';
-import { asWriteError } from '../../../../node/client/tables/write/write-error.ts';
+import { explainTimeout } from '../../../../node/client/tables/order/deadline.ts';
+import { adviseOfExpiry, type SentOrder } from '../../../../node/client/tables/order/send.ts';
+import { asWriteError } from '../../../../node/client/tables/order/write-error.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { status } from '../../../support/nodes/client-answers.ts';
 

@@ -3,7 +3,7 @@
 // Method: four writers with endless messages feed a model of groups and their deadline, in virtual time,
 // with and without the limit.
 import { expect, test } from 'vitest';
-import { writerBacklog } from '../../../../node/client/tables/writer/backlog.ts';
+import { writerBacklog } from '../../../../node/client/tables/calls/backlog.ts';
 import { largeGroupLimits } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 

@@ -2,9 +2,9 @@
 // Method: a model of a table that runs all waiting orders as one group, in virtual time.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { abortable, wait } from '../../../../node/base/async.ts';
-import type { AppliedBatch } from '../../../../node/client/tables/write/result.ts';
-import type { WriteError } from '../../../../node/client/tables/write/write-error.ts';
-import { openWriter } from '../../../../node/client/tables/writer/writer.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
+import { openWriter } from '../../../../node/client/tables/calls/queue.ts';
+import type { WriteError } from '../../../../node/client/tables/order/write-error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
 

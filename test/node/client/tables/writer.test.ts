@@ -2,9 +2,9 @@
 // Method: seeded callers against a model of a table, which has the limits of an order.
 import { expect, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
-import type { AppliedBatch } from '../../../../node/client/tables/write/apply.ts';
-import { writerOrderCountMax } from '../../../../node/client/tables/writer/packs.ts';
-import { openWriter } from '../../../../node/client/tables/writer/writer.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/batches/apply.ts';
+import { writerOrderCountMax } from '../../../../node/client/tables/calls/packs.ts';
+import { openWriter } from '../../../../node/client/tables/calls/queue.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
-import { type OrderSize, orderSize } from './order-size.ts';
+import { type OrderSize, orderSize } from '../batches/order-size.ts';
 
 /** Before any receipt, a message is assumed to use this much fuel, and to become this many messages. */
 export const assumedMessage = { fuel: 2 ** 22, fanOut: 4 } as const;

@@ -5,15 +5,14 @@ import { assert } from '../../../../protocol/assert.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { checkedLine, type TableMessage } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { failureRate } from '../batches/culprits.ts';
+import { orderSize } from '../batches/order-size.ts';
 import { checkCall } from '../options.ts';
-import { checkDeadline, type WriteDeadline, watchDeadline } from '../write/write-deadline.ts';
-import { asWriteError } from '../write/write-error.ts';
+import { checkDeadline, type WriteDeadline, watchDeadline } from '../order/deadline.ts';
+import { asWriteError } from '../order/write-error.ts';
 import { abandonedOrders } from './abandoned.ts';
 import { writerBacklog } from './backlog.ts';
-import { failureRate } from './culprits.ts';
 import { hintByte } from './hints.ts';
-import { largeSize } from './large-size.ts';
-import { orderSize } from './order-size.ts';
 import { overloadGuard } from './overload.ts';
 import {
   type QueuedMessage,
@@ -23,6 +22,7 @@ import {
   type WriterState,
 } from './packs.ts';
 import { sendWindow } from './send-window.ts';
+import { largeSize } from './size.ts';
 
 export type { WriteOutcome, WriterDeps };
 

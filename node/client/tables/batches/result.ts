@@ -26,6 +26,7 @@ import {
   wrongAnswer,
 } from '../../../verifier/tables/error.ts';
 import { checkedAnswer } from '../endpoints.ts';
+import { type BatchTicket, followBatch } from '../order/follow.ts';
 import {
   nullIfUnavailable,
   type ProvedRecord,
@@ -34,8 +35,7 @@ import {
   type TableRefusal,
 } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import { type BatchCost, type CostItems, sumOfCosts } from './batch-cost.ts';
-import { type BatchTicket, followBatch } from './follow.ts';
+import { type BatchCost, type CostItems, sumOfCosts } from './cost.ts';
 
 declare module '../../../verifier/tables/error.ts' {
   interface TableErrorDetail {

@@ -1,18 +1,18 @@
 /** Decides which export of a table's program gets a batch, and whether a table can have that program. */
-import { hex } from '../../../../protocol/bytes.ts';
-import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
-import { programBytesMax } from '../../../../protocol/params.ts';
-import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
-import { readModule } from '../../../../protocol/wasm/sections.ts';
-import { abortable } from '../../../base/async.ts';
-import { remembered } from '../../../base/cache/memo.ts';
-import { exportsTransact } from '../../../sandbox/executor/program.ts';
-import type { TableBatch } from '../../../verifier/tables/batch.ts';
-import { TableError } from '../../../verifier/tables/error.ts';
-import type { Status } from '../../http/http.ts';
-import { fetchBlob } from '../local/reexecute.ts';
-import type { KnownProgram, TableEntry, TableSession } from '../session.ts';
-import { hasLargeOrders } from './order-basis.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import { programBytesMax } from '../../../protocol/params.ts';
+import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { readModule } from '../../../protocol/wasm/sections.ts';
+import { abortable } from '../../base/async.ts';
+import { remembered } from '../../base/cache/memo.ts';
+import { exportsTransact } from '../../sandbox/executor/program.ts';
+import type { TableBatch } from '../../verifier/tables/batch.ts';
+import { TableError } from '../../verifier/tables/error.ts';
+import type { Status } from '../http/http.ts';
+import { fetchBlob } from './local/reexecute.ts';
+import { hasLargeOrders } from './order/basis.ts';
+import type { KnownProgram, TableEntry, TableSession } from './session.ts';
 
 export type { TableEntry };
 

@@ -11,12 +11,12 @@ import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
 import { checkedValue, type TableBatch } from '../../../verifier/tables/batch.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
+import { type TableEntry, tableEntries } from '../entry.ts';
+import { checkDeadline, type WriteDeadline } from '../order/deadline.ts';
+import type { ApplyProgress } from '../order/follow.ts';
 import type { TableSession } from '../session.ts';
-import { type TableEntry, tableEntries } from './entry.ts';
-import type { ApplyProgress } from './follow.ts';
 import type { AppliedPiece } from './result.ts';
 import type { TicketKeeper } from './tickets.ts';
-import { checkDeadline, type WriteDeadline } from './write-deadline.ts';
 
 /** The options for applying a batch to a table. */
 export type TransitionOptions = WriteDeadline & {

@@ -34,19 +34,19 @@ import { textAt, textOfBytes } from '../../../../protocol/table/row.ts';
 import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
 import { wait } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import type { OrderRequest } from '../write/order.ts';
-import type { TransitionOptions } from '../write/request.ts';
-import { type AppliedBatch, isFailure, type MessageOutcomes } from '../write/result.ts';
-import type { WriteDeadline } from '../write/write-deadline.ts';
-import { asWriteError } from '../write/write-error.ts';
+import { type FailureRate, inParts, isolatingParts } from '../batches/culprits.ts';
+import type { OrderSize } from '../batches/order-size.ts';
+import type { TransitionOptions } from '../batches/request.ts';
+import { type AppliedBatch, isFailure, type MessageOutcomes } from '../batches/result.ts';
+import type { WriteDeadline } from '../order/deadline.ts';
+import type { OrderRequest } from '../order/send.ts';
+import { asWriteError } from '../order/write-error.ts';
 import type { AbandonedOrders } from './abandoned.ts';
 import type { WriterBacklog } from './backlog.ts';
-import { type FailureRate, inParts, isolatingParts } from './culprits.ts';
 import { hintsOfPack } from './hints.ts';
-import { declaredFuel, isLikelySmall, type LargeSize } from './large-size.ts';
-import type { OrderSize } from './order-size.ts';
 import type { OverloadGuard, TimedMessage } from './overload.ts';
 import type { SendWindow } from './send-window.ts';
+import { declaredFuel, isLikelySmall, type LargeSize } from './size.ts';
 
 /**
  * The orders that one writer has under way: in all, and of those that are not full.

@@ -1,16 +1,16 @@
 /** Connects a writer to a table on a network. */
 import { hex } from '../../../../protocol/bytes.ts';
 import { semaphore, sharedSignal } from '../../../base/async.ts';
+import type { WriterDeps } from '../calls/queue.ts';
 import { withSources } from '../local/sources.ts';
 import { checkCall } from '../options.ts';
+import { hasLargeOrders, waitsForDownSeat } from '../order/basis.ts';
+import { checkDeadline, explainTimeout } from '../order/deadline.ts';
+import { isOrderQueued } from '../order/follow.ts';
 import type { TableSession } from '../session.ts';
-import { applyBatch } from '../write/apply.ts';
-import { isOrderQueued } from '../write/follow.ts';
-import { hasLargeOrders, waitsForDownSeat } from '../write/order-basis.ts';
-import { checkTerms, type TransitionOptions } from '../write/request.ts';
-import { outcomesOf } from '../write/result.ts';
-import { checkDeadline, explainTimeout } from '../write/write-deadline.ts';
-import type { WriterDeps } from './writer.ts';
+import { applyBatch } from './apply.ts';
+import { checkTerms, type TransitionOptions } from './request.ts';
+import { outcomesOf } from './result.ts';
 
 export type WriterOptions = Pick<
   TransitionOptions,

@@ -9,14 +9,14 @@ import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { explainTimeout } from '../order/deadline.ts';
+import type { BatchTicket, PiecesDone } from '../order/follow.ts';
+import type { WriteFate } from '../order/outcome.ts';
 import type { TableSession } from '../session.ts';
 import { piecesText } from '../text.ts';
-import { sumOfCosts } from './batch-cost.ts';
-import type { WriteFate } from './fate.ts';
-import type { BatchTicket, PiecesDone } from './follow.ts';
+import { sumOfCosts } from './cost.ts';
 import type { TransitionOptions } from './request.ts';
 import type { AppliedBatch, AppliedPiece } from './result.ts';
-import { explainTimeout } from './write-deadline.ts';
 
 declare module '../../../verifier/tables/error.ts' {
   interface TableErrorDetail {

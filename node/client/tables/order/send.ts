@@ -24,6 +24,11 @@ import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { outcomeText, transactOn } from '../../accounts/transaction.ts';
 import { isRefusal, nullIfCode, nullIfFailed } from '../../http/error.ts';
+import { orderBudget } from '../batches/budget.ts';
+import type { TransitionOptions } from '../batches/request.ts';
+import { isOfTransactions } from '../batches/result.ts';
+import { fuelForTransactions, leanFuel } from '../calls/size.ts';
+import { entryFor } from '../entry.ts';
 import { keepsOrderSmall, listFuelOf } from '../legacy/paged-writes.ts';
 import {
   type AuditedOrder,
@@ -32,15 +37,10 @@ import {
   wrongAnswer,
 } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
-import { fuelForTransactions, leanFuel } from '../writer/large-size.ts';
 import { type AttemptOutcome, nextAttempt, type WriteAttempt } from './attempts.ts';
-import { orderBudget } from './budget.ts';
-import { entryFor } from './entry.ts';
-import type { WriteFate } from './fate.ts';
+import { basisFor, hasLargeOrders, keepBasis } from './basis.ts';
 import { awaitOrder, type BatchTicket, findOrder, followOrder } from './follow.ts';
-import { basisFor, hasLargeOrders, keepBasis } from './order-basis.ts';
-import type { TransitionOptions } from './request.ts';
-import { isOfTransactions } from './result.ts';
+import type { WriteFate } from './outcome.ts';
 
 const tagUsedCode = 'TABLE_TAG_USED';
 

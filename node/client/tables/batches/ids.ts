@@ -26,12 +26,10 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { awaitChainTime } from '../../http/catch-up.ts';
+import { declaredFuel } from '../calls/size.ts';
 import { isUnsent, lacksLargeOrders } from '../legacy/long-batch.ts';
-import { provedHead } from '../read/read.ts';
-import type { TableSession } from '../session.ts';
-import { declaredFuel } from '../writer/large-size.ts';
-import { firstAttempt, isOutcomeOfId, nextAttempt, type WriteAttempt } from './attempts.ts';
-import { findOrder, followOrder } from './follow.ts';
+import { firstAttempt, isOutcomeOfId, nextAttempt, type WriteAttempt } from '../order/attempts.ts';
+import { findOrder, followOrder } from '../order/follow.ts';
 import {
   callerTerms,
   failureCodeOf,
@@ -41,7 +39,9 @@ import {
   type SentOrder,
   sendOrder,
   takesLargeOrders,
-} from './order.ts';
+} from '../order/send.ts';
+import { provedHead } from '../read/read.ts';
+import type { TableSession } from '../session.ts';
 import { namesBatch } from './result.ts';
 
 const idBytesMax = 200;

@@ -9,12 +9,12 @@
  *
  * A small batch skips steps 2 and 3: `order.ts` sends it inside its transaction, as an
  * *order*. It takes those steps, as a *bulk batch*, only after a proof that it was too big for an order.
- * A *large order* comes between the two. `../writer/large-size.ts` chooses the fuel that it declares.
+ * A *large order* comes between the two. `../calls/size.ts` chooses the fuel that it declares.
  *
  * `entry.ts` decides whether the lines are *transactions*. Those always go as a large order, never in bulk.
  * On request, `pieces.ts` sends a long batch of them in several. `../local/sources.ts` finds where they have failed.
  *
- * `ids.ts` derives an order's tags from an idempotency key, and `../writer/writer.ts` packs many callers' messages
+ * `ids.ts` derives an order's tags from an idempotency key, and `../calls/queue.ts` packs many callers' messages
  * into orders. `tickets.ts` stops a retry that differs from its first attempt. `write-deadline.ts` limits
  * the wait. `attempts.ts` decides whether and how a batch is sent again. `fate.ts` knows whether it can have
  * been applied, and `write-error.ts` makes each error say so.
@@ -32,17 +32,30 @@ import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { Semaphore } from '../../../base/async.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { guessedFuel, isLikelySmall } from '../calls/size.ts';
+import { checkFitsOneOrder, entryFor, type TableEntry } from '../entry.ts';
 import { withSources } from '../local/sources.ts';
+import {
+  type AttemptOutcome,
+  firstAttempt,
+  nextAttempt,
+  type WriteAttempt,
+} from '../order/attempts.ts';
+import { explainTimeout, type WriteDeadline, watchDeadline } from '../order/deadline.ts';
+import { type ApplyProgress, type BatchTicket, followBatch } from '../order/follow.ts';
+import { WriteFate } from '../order/outcome.ts';
+import {
+  callerTerms,
+  failureCodeOf,
+  type OrderRequest,
+  orderOutcome,
+  sendOrder,
+} from '../order/send.ts';
+import { asWriteError } from '../order/write-error.ts';
 import { provedHead } from '../read/read.ts';
 import { type TableSession, withSignal } from '../session.ts';
-import { guessedFuel, isLikelySmall } from '../writer/large-size.ts';
-import { type AttemptOutcome, firstAttempt, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { type NamedWork, nameOfBatch, type SendHooks, sendBulk } from './bulk.ts';
-import { checkFitsOneOrder, entryFor, type TableEntry } from './entry.ts';
-import { WriteFate } from './fate.ts';
-import { type ApplyProgress, type BatchTicket, followBatch } from './follow.ts';
 import { checkIdFits, sendWithId } from './ids.ts';
-import { callerTerms, failureCodeOf, type OrderRequest, orderOutcome, sendOrder } from './order.ts';
 import { applyInPieces } from './pieces.ts';
 import {
   checkAccepted,
@@ -59,8 +72,6 @@ import {
   type TicketKeeper,
   ticketTerms,
 } from './tickets.ts';
-import { explainTimeout, type WriteDeadline, watchDeadline } from './write-deadline.ts';
-import { asWriteError } from './write-error.ts';
 
 export type { AppliedBatch, ApplyProgress, TicketKeeper, TransitionOptions };
 

@@ -14,10 +14,10 @@ import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkApproved, checkUndecided } from '../admin/owners.ts';
 import { forecastOf, type SampledWork, type TransitionForecast } from '../local/sample.ts';
+import { followBatch } from '../order/follow.ts';
+import type { OrderRequest } from '../order/send.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
 import { affordableBudget, budgetFor, fuelFor, withReserve } from './budget.ts';
-import { followBatch } from './follow.ts';
-import type { OrderRequest } from './order.ts';
 import type { TransitionOptions } from './request.ts';
 import type { BatchAttempt } from './result.ts';
 
