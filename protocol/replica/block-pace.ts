@@ -8,14 +8,12 @@
 import type { Transaction } from '../account/transaction.ts';
 import { mark, present } from '../assert.ts';
 import { unhex } from '../bytes.ts';
-import type { BlockItem } from '../ledger/block.ts';
 import type { ChainState } from '../ledger/chain.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { tableStore } from '../ledger/tables/store.ts';
 import { orderLength } from '../table/encoding/orders.ts';
-import { awaitsDraw, hasBacklog, isOrderable, openJobs } from './block-content.ts';
+import { awaitsDraw, isOrderable, openJobs } from './block-content.ts';
 import { completesStoring } from './confirmations.ts';
-import { gatheringSinceMs } from './gathering.ts';
 import type { LaneMove } from './lane-handler.ts';
 import { laneHandlerOf } from './lane-kinds.ts';
 import type { ReplicaState } from './state.ts';
@@ -43,62 +41,42 @@ export function paceOf(state: ReplicaState, blockMs: number): number {
   return Math.min(Math.max(paceFactor * blockMs, paceMsMin), paceMsMax(state));
 }
 
+type BlockWait = 'nothing' | 'items' | 'result';
+
 /**
- * What the next block on a chain waits for: nothing, more items, the result of a running transition, or
- * more orders for a busy table.
+ * What the next block on a chain waits for: nothing, more items, or the result of a running transition.
  * @see spec/protocol/replica.md R97
  */
-export function awaitedByBlock(
-  state: ReplicaState,
-  chain: ChainState,
-): 'nothing' | 'items' | 'result' | 'orders' {
+export function awaitedByBlock(state: ReplicaState, chain: ChainState): BlockWait {
   const { pool, rules } = state;
   const openCount = openJobs(chain).size;
   if (!rules.ledger.features.shortWindows || openCount > quietJobCountMax) return 'items';
   mark('R97');
-  if (openCount > 0 && (awaitsDraw(chain) || advancesLanes(state, chain))) return 'nothing';
-  if (gatheredUntilMs(state, chain) !== null) return 'orders';
-  if (openCount === 0)
-    return pool.jobs.size + pool.transactions.waiting.size === 1 ? 'nothing' : 'items';
-  return hasOnlyBlockedOrders(state, chain) ? 'result' : 'items';
+  const isUrgent =
+    openCount === 0
+      ? pool.jobs.size + pool.transactions.waiting.size === 1
+      : awaitsDraw(chain) || advancesLanes(state, chain);
+  return isUrgent ? 'nothing' : awaitedByOrders(state, chain);
 }
 
-/** A group's own run takes a part of this time, so the leader's wait stays within its cap. */
-const groupIntervalMs = (state: ReplicaState): number => Math.floor((3 * paceMsMax(state)) / 2);
-
-/** The time until which the orders in the pool wait for more; null if they do not. */
-export function gatheredUntilMs(state: ReplicaState, chain: ChainState): number | null {
-  if (!state.rules.ledger.features.certificateLanes || hasBacklog(chain)) return null;
-  const sinceMs = gatheringSinceMs(state.pool, chain);
-  if (sinceMs === null) return null;
-  const untilMs = sinceMs + groupIntervalMs(state);
-  return Math.max(state.now, chain.header.timeMs) < untilMs ? untilMs : null;
-}
-
-/** A block that ends a group must not begin the next one with orders that wait for more. */
-export function withoutGatheredOrders(
-  state: ReplicaState,
-  chain: ChainState,
-  items: readonly BlockItem[],
-): readonly BlockItem[] {
-  if (gatheredUntilMs(state, chain) === null || !endsTask(state, chain)) return items;
-  return items.filter(({ kind }) => kind !== 'transaction');
-}
-
-/** An order cannot run before its table is free, so it loses nothing in the block that frees the table. */
-function hasOnlyBlockedOrders({ pool }: ReplicaState, chain: ChainState): boolean {
+/**
+ * An order for a free table can run at once. Any other order cannot run before its table is free, so it
+ * loses nothing in the block that frees the table.
+ */
+function awaitedByOrders({ pool }: ReplicaState, chain: ChainState): BlockWait {
   const tables = tableStore(new StateCursor(chain.map));
+  let hasOthers = pool.jobs.size > 0;
   let count = 0;
   let bytes = 0;
   for (const { signed } of eligible(pool.transactions, chain))
     for (const action of signed.transaction.actions) {
-      if (action.kind !== 'table' || action.change.kind !== 'order') return false;
-      if (tables.run(action.change.table).get() === null) return false;
+      if (action.kind !== 'table' || action.change.kind !== 'order') hasOthers = true;
+      else if (tables.run(action.change.table).get() === null) return 'nothing';
+      else bytes += orderLength(action.change);
       count += 1;
-      bytes += orderLength(action.change);
-      if (count > waitingOrdersMax.count || bytes > waitingOrdersMax.bytes) return false;
+      if (count > waitingOrdersMax.count) return 'items';
     }
-  return count > 0 && pool.jobs.size === 0;
+  return count > 0 && !hasOthers && bytes <= waitingOrdersMax.bytes ? 'result' : 'items';
 }
 
 /**

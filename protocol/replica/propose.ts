@@ -17,13 +17,7 @@ import { allowsJump, jumpGapMs } from '../ledger/time-jump.ts';
 import { type Draft, draftBlock } from '../ledger/transition.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
-import {
-  awaitedByBlock,
-  gatheredUntilMs,
-  makesProgress,
-  paceMsMax,
-  withoutGatheredOrders,
-} from './block-pace.ts';
+import { awaitedByBlock, makesProgress, paceMsMax } from './block-pace.ts';
 import { removeStatement } from './mempool.ts';
 import { offeredSwitch } from './readiness.ts';
 import type { Leadership, ReplicaState, TreeEntry } from './state.ts';
@@ -94,8 +88,7 @@ function pacedAt(state: ReplicaState, parent: BlockRef, chain: ChainState): numb
   const awaited = sinceMs > state.now ? 'nothing' : awaitedByBlock(state, chain);
   if (awaited === 'nothing') return 0;
   if (awaited === 'items') return sinceMs + state.paceMs;
-  const latest = sinceMs + Math.min(paceMsMax(state), deadlineMs(state, chain) - parent.time);
-  return awaited === 'result' ? latest : Math.min(latest, gatheredUntilMs(state, chain)!);
+  return sinceMs + Math.min(paceMsMax(state), deadlineMs(state, chain) - parent.time);
 }
 
 /** When chain time lags, it catches up by 1 / `catchUpParts` of each wait. */
@@ -240,7 +233,7 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const offered = [
     ...offeredSwitch(state, leadership),
     ...offeredCertificates(state, parent),
-    ...withoutGatheredOrders(state, parent, items),
+    ...items,
   ];
   const draft = draftBlock(parent, seal, offered, ledger, draftedWorkMax);
   noteRefused(state, draft.left);

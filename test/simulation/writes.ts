@@ -131,7 +131,17 @@ export class Writes {
 
   /** Creates a table of format 2, which the laws do not follow. Returns a function that makes one write to it. */
   transactions(): (lines: readonly StepLine[]) => { readonly ms: number; readonly job: EndedJob } {
-    const name = 'steps';
+    const send = this.transactionSender('steps');
+    return (lines) => {
+      const tag = send(lines);
+      this.until(() => this.tookMs.has(tag));
+      this.pass(4 * hopMs);
+      return { ms: this.tookMs.get(tag)!, job: this.ended.at(-1)! };
+    };
+  }
+
+  /** Creates such a table. Returns a function that sends an order to it, and returns the order's tag. */
+  transactionSender(name: string): (lines: readonly StepLine[]) => bigint {
     const table = tableAddress(this.world.network.rules.network, this.#keys.publicKey, name);
     this.host.tries.add(new TrieView('/', null));
     this.host.transaction = steppingProgram;
@@ -142,9 +152,7 @@ export class Writes {
       const large = { entry: 'transact', fuel: 2n ** 24n, fuelMax: 2n ** 30n } as const;
       this.#sentMs.set(tag, this.world.now);
       this.#send({ kind: 'order', table, tag, lines: linesOf(lines), ...writeTerms, ...large });
-      this.until(() => this.tookMs.has(tag));
-      this.pass(4 * hopMs);
-      return { ms: this.tookMs.get(tag)!, job: this.ended.at(-1)! };
+      return tag;
     };
   }
 
