@@ -10,7 +10,6 @@
 import { hasOnly, taking } from './checks.ts';
 import {
   type CollectionRules,
-  collectionRules,
   type EntryKeys,
   type IndexState,
   moveEntries,
@@ -23,7 +22,8 @@ import { movesOf } from './migrations.ts';
 import { collectionOfKey, moveAt } from './moves.ts';
 import { type Refuser, refusalText } from './refusals.ts';
 import { settingsRules } from './rows.ts';
-import { type StoredText, sorted, type ValueFunctions } from './stored.ts';
+import type { RunningCall } from './runtime.ts';
+import { type StoredText, sorted } from './stored.ts';
 import type { DataDeclaration, TableDefinition, TableOperation } from './types.ts';
 import { takenText, unbuiltText } from './upkeep.ts';
 
@@ -41,19 +41,29 @@ export type PlainStep = (row: unknown, message: unknown, context: PlainStepConte
 
 type BulkOperation = TableOperation & { readonly parse: ValueParser };
 /** What the equal messages of a call have in common, once they are checked. */
-type CheckedClaim = { readonly text: string; readonly settings: unknown; readonly input: unknown };
+type CheckedClaim = {
+  readonly operation: BulkOperation;
+  /** The JSON of the claimed settings. */
+  readonly text: string | null;
+  readonly settings: unknown;
+  readonly input: unknown;
+};
+type MessageHandler = (state: StepState, row: unknown, message: Record<string, unknown>) => unknown;
 
 type StepState = {
+  readonly data: DataDeclaration;
   readonly collections: ReadonlyMap<unknown, CollectionRules>;
   readonly operations: ReadonlyMap<unknown, BulkOperation>;
   readonly parseSettings: ValueParser;
   readonly refuse: Refuser;
-  /** The `refuse` of an author's code. */
-  readonly ownRefuse: Refuser;
   readonly textOf: StoredText;
   context: PlainStepContext;
-  /** The claims that this call has sent, by `claimName`. */
+  /** The last claim that this call has sent for each collection. */
   sent: Map<string, CheckedClaim>;
+  /** The messages for each row are equal, so only the first one of a call chooses its handler. */
+  onEach: MessageHandler | null;
+  /** What `run` gets. A new object for each row would cost more than a typical operation. */
+  readonly given: Record<string, unknown>;
   hasSentSlices: boolean;
   /** A refusal of a bulk operation, which an author's `catch` must not undo. */
   failure: Error | null;
@@ -62,6 +72,8 @@ type StepState = {
 /** The message to the entry of a unique index, which only the row that has it may remove. */
 type UniqueChange = readonly [id: string, isAdded: boolean];
 
+const noEntries: EntryKeys = [];
+const nothing = (): null => null;
 const removal = {};
 const remove = taking(0, 'remove', () => removal);
 const bulkFields = ['bulk', 'settings', 'input'];
@@ -80,32 +92,35 @@ function frozen<T>(value: T): T {
 }
 
 function checkedClaim(
-  { context, parseSettings, refuse }: StepState,
+  { context, parseSettings, refuse, textOf }: StepState,
   operation: BulkOperation,
   { settings: copy = null, input }: Record<string, unknown>,
 ): CheckedClaim {
-  const text = JSON.stringify(copy);
-  const settings = parseSettings(copy);
+  const text = textOf(copy);
+  const settings = parseSettings(sorted(copy));
   checkAllowed(operation, { writer: context.from.writer, settings }, refuse);
-  return frozen({ text, settings, input: context.isEach ? operation.parse(input) : null });
+  const parsed = context.isEach ? operation.parse(sorted(input)) : null;
+  return { operation, text, settings: frozen(settings), input: frozen(parsed) };
 }
 
 /** Returns the row to store. That is the stored one if the operation skips it. */
 function bulkResult(
   state: StepState,
-  operation: BulkOperation,
-  { settings, input }: CheckedClaim,
+  rules: CollectionRules,
+  { operation, settings, input }: CheckedClaim,
   id: string,
   stored: unknown,
 ): unknown {
-  const { textOf, ownRefuse: refuse } = state;
+  const { textOf, given } = state;
   const { key, from, timeMs } = state.context;
-  const rules = state.collections.get(operation.collection)!;
   const row = rules.read(key, stored);
   const text = textOf(row);
-  const { writer } = from;
-  const context = { id: rules.ids.idOf(id), row, settings, writer, timeMs, refuse, remove };
-  const result = operation.run!(context, input);
+  given.id = rules.ids.idOf(id);
+  given.row = row;
+  given.settings = settings;
+  given.writer = from.writer;
+  given.timeMs = timeMs;
+  const result = operation.run!(given, input);
   if (state.failure !== null) throw state.failure;
   if (result === removal) return null;
   // The operation may have changed the row in place.
@@ -115,7 +130,7 @@ function bulkResult(
 
 function importedRow(state: StepState, rules: CollectionRules, given: unknown, stored: unknown) {
   const { key } = state.context;
-  const row = rules.parse(key, given, () => null);
+  const row = rules.parse(key, given, nothing);
   const isOther = stored !== null && state.textOf(rules.upgrade(key, stored)) !== state.textOf(row);
   return isOther ? state.refuse('row-exists', key) : row;
 }
@@ -147,23 +162,25 @@ function changeRow(state: StepState, row: unknown, message: Record<string, unkno
   if (id === null && isEach && sources.length > 0 && sources.includes(collectionOfKey(key)))
     refuse('index-incomplete', pendingMoveText(collectionOfKey(key), name));
   if (id === null) return isEach ? row : refuse('invalid-input', `expected an id of ${name}`);
-  const claimName = isEach ? '' : JSON.stringify([name, message.bulk, message.settings]);
-  const sent = state.sent.get(claimName);
-  const claim = sent ?? checkedClaim(state, operation, message);
+  const sent = state.sent.get(name);
+  const isSent =
+    sent?.operation === operation &&
+    (isEach || sent.text === state.textOf(message.settings ?? null));
+  const claim = isSent ? sent : checkedClaim(state, operation, message);
 
   // An index function gets a copy, because it may change its argument.
-  const before = rules.hasIndexes ? rules.storedEntries(id, sorted(row)) : [];
+  const { hasIndexes, sortedCopy } = rules;
+  const before = hasIndexes && row !== null ? rules.storedEntries(id, sortedCopy(row)) : noEntries;
   const changed = isEach
-    ? bulkResult(state, operation, claim, id, row)
+    ? bulkResult(state, rules, claim, id, row)
     : importedRow(state, rules, message.input, row);
-  if (rules.hasIndexes)
-    sendChanges(state, rules, id, before, rules.entriesFor(id, sorted(changed)));
-  if (sent === undefined) {
+  if (hasIndexes) sendChanges(state, rules, id, before, rules.entriesFor(id, sortedCopy(changed)));
+  if (!isSent) {
     send(settingsKey, claim.text);
     send(indexStatePrefix + name, null);
     for (const from of sources) send(indexStatePrefix + from, name);
     // A refusal drops what its message has sent, so this comes after everything that can refuse.
-    state.sent.set(claimName, claim);
+    state.sent.set(name, claim);
   }
   return changed;
 }
@@ -174,10 +191,10 @@ const isSliceBound = (bound: unknown): bound is number =>
 /** Returns the row to store. Entries follow from the stored row, so it gets its defaults if an index needs one. */
 function sendEntries(state: StepState, rules: CollectionRules, id: string, stored: unknown) {
   const row = rules.read(state.context.key, stored);
-  const entries = rules.entriesFor(id, sorted(row));
-  sendChanges(state, rules, id, [], entries);
+  const entries = rules.entriesFor(id, rules.sortedCopy(row));
+  sendChanges(state, rules, id, noEntries, entries);
   if (row === stored) return stored;
-  const withoutDefaults = rules.storedEntries(id, sorted(stored));
+  const withoutDefaults = rules.storedEntries(id, rules.sortedCopy(stored));
   return entries.every((entry, at) => entry === withoutDefaults[at]) ? stored : row;
 }
 
@@ -205,17 +222,21 @@ function reindex(state: StepState, row: unknown, message: Record<string, unknown
 }
 
 /** Deletes the index states of all former collections. A row that has yet to move fails the whole batch. */
-function endMoves({ context, refuse }: StepState, data: DataDeclaration, row: unknown): unknown {
+function endMoves({ context, refuse, data }: StepState, row: unknown): unknown {
   const { key, isEach } = context;
   if (!isEach) return refuse('invalid-input', 'expected endMoves for each row');
   if (moveAt(data, key, row) !== undefined) refuse('index-incomplete', `${key} has yet to move`);
   return movesOf(data).some(({ from }) => key === indexStatePrefix + from) ? null : row;
 }
 
-function deliver({ context, collections }: StepState, row: unknown, message: unknown): unknown {
+function deliver(
+  { context, collections, textOf }: StepState,
+  row: unknown,
+  message: unknown,
+): unknown {
   const { key, refuse } = context;
   if (key === settingsKey)
-    return JSON.stringify(row) === message ? row : refuse('the table has other settings');
+    return textOf(row) === message ? row : refuse('the table has other settings');
   if (Array.isArray(message)) {
     const [id, isAdded] = message as unknown as UniqueChange;
     if (row === null || row === id) return isAdded ? id : null;
@@ -233,7 +254,15 @@ function deliver({ context, collections }: StepState, row: unknown, message: unk
   return open === undefined ? next : incomplete(unbuiltText(name, open));
 }
 
-export function stepOf({ data, operations }: TableDefinition, values: ValueFunctions): PlainStep {
+function handlerOf({ refuse }: StepState, message: unknown): MessageHandler {
+  if (hasOnly(message, bulkFields)) return changeRow;
+  if (hasOnly(message, reindexFields)) return reindex;
+  if (hasOnly(message, endMovesFields)) return endMoves;
+  return refuse('invalid-input', 'expected { bulk, settings, input } or { reindex, from, to }');
+}
+
+export function stepOf(call: RunningCall, { data, operations }: TableDefinition): PlainStep {
+  const { collections, runtime } = call;
   /** A line is refused alone. A message for each row is atomic, so its refusal fails the batch. */
   const refuse: Refuser = (code, text) => {
     if (!state.context.isEach) return state.context.refuse(refusalText(code, text));
@@ -241,31 +270,38 @@ export function stepOf({ data, operations }: TableDefinition, values: ValueFunct
     throw state.failure;
   };
   const state: StepState = {
-    collections: new Map(
-      Object.keys(data.rows).map((name) => [name, collectionRules(data, name, refuse, values)]),
-    ),
+    data,
+    collections,
     operations: new Map(
-      Object.entries(operations).map(([name, one]) => [
-        name,
-        { ...one, parse: parserOf(one.input, 'input', 'invalid-input', refuse, values.copy) },
-      ]),
+      Object.entries(operations)
+        .filter(([, { kind }]) => kind === 'bulk' || kind === 'import')
+        .map(([name, one]) => [
+          name,
+          { ...one, parse: parserOf(one.input, 'input', 'invalid-input', refuse, runtime.copy) },
+        ]),
     ),
-    parseSettings: settingsRules(data, refuse, values).read,
+    parseSettings: settingsRules(data, refuse, runtime).read,
     refuse,
-    ownRefuse: taking(2, 'refuse', refuse),
-    textOf: values.storedText,
+    textOf: runtime.storedText,
     context: null as never,
     sent: new Map(),
+    onEach: null,
+    given: { refuse: taking(2, 'refuse', refuse), remove },
     hasSentSlices: false,
     failure: null,
   };
-  return (row, message, context) => {
-    if (context !== state.context)
-      Object.assign(state, { context, sent: new Map(), hasSentSlices: false, failure: null });
+  const step: PlainStep = (row, message, context) => {
+    if (context !== state.context) {
+      const sent = new Map();
+      Object.assign(state, { context, sent, onEach: null, hasSentSlices: false, failure: null });
+      call.onRefusal = refuse;
+    }
     if (context.round > 1) return deliver(state, row, message);
-    if (hasOnly(message, bulkFields)) return changeRow(state, row, message);
-    if (hasOnly(message, reindexFields)) return reindex(state, row, message);
-    if (hasOnly(message, endMovesFields)) return endMoves(state, data, row);
-    return refuse('invalid-input', 'expected { bulk, settings, input } or { reindex, from, to }');
+    const handle = context.isEach
+      ? (state.onEach ??= handlerOf(state, message))
+      : handlerOf(state, message);
+    return handle(state, row, message as Record<string, unknown>);
   };
+  // See `step.js`. Only copies of a message for each row reach an author's code.
+  return Object.assign(step, { [Symbol.for('anwansi:keeps-messages')]: true });
 }

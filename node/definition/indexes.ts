@@ -65,7 +65,6 @@ export type CollectionRules = {
 
 /** Returns the function that computes the key of a row's entry. That throws if the key cannot be stored. */
 function entryMaker(
-  collection: string,
   index: string,
   { group: groupOf, sort: sortOf, unique }: IndexFunctions<unknown, RowId>,
   partsOf: IdRules['idOf'] | null,
@@ -78,14 +77,14 @@ function entryMaker(
     const group = groupOf === undefined ? shardOf(id) : groupOf(row, ownId);
     if (group == null) return null;
     const isSameGroup = id === last.id && group === last.group;
-    const prefix = isSameGroup ? null : groupPrefix(collection, index, group);
+    const prefix = isSameGroup ? null : groupPrefix(index, group);
     const value = sortOf === undefined ? '' : sortOf(row, ownId);
     if (value == null) return null;
     if (isSameGroup && value === last.value) return last.key;
-    const start = prefix ?? groupPrefix(collection, index, group);
+    const start = prefix ?? groupPrefix(index, group);
     // Rows with the same unique value compete for one key.
     const end = unique ? '' : id;
-    const key = sortOf === undefined ? start + end : `${start}${sortText(value)} ${end}`;
+    const key = sortOf === undefined ? start + end : start + sortText(value) + ' ' + end;
     demand(isStorable(key), 'the key exceeds 200 bytes, or splits a character');
     last.id = id;
     last.group = group;
@@ -114,8 +113,7 @@ export function collectionRules(
   const invalid = (text: string): never => refuse('invalid-row', text);
   const makers = names.map((index) =>
     entryMaker(
-      name,
-      index,
+      `${name}.${index}`,
       indexes[index] as IndexFunctions<unknown, RowId>,
       idParts ? ids.idOf : null,
     ),

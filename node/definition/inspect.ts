@@ -1,8 +1,8 @@
 /** The built-in query `$inspect`, which says what stored rows need to suit this definition. */
 import { hasOnly, isRecord } from './checks.ts';
 import { checkedCount } from './counters.ts';
-import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
-import { fitsBytes, idOfKey, indexStatePrefix, settingsKey, sliceCount } from './keys.ts';
+import type { CollectionRules, IndexState } from './indexes.ts';
+import { idOfKey, indexStatePrefix, settingsKey, sliceCount } from './keys.ts';
 import { throwing } from './migrations.ts';
 import { collectionOfKey, keyIn, moveAt } from './moves.ts';
 import type { Refuser } from './refusals.ts';
@@ -36,8 +36,8 @@ export type RowFindings = {
   incomplete?: string[];
 };
 
-/** A reply has up to 16 KiB, and a character up to three bytes. */
-const replyBytesMax = 15_000;
+/** A reply has up to 16 KiB. */
+const replyLengthMax = 16_000;
 const mismatchLengthMax = 400;
 /** As in protocol/table/row.ts. */
 const rowBytesMax = 16_384;
@@ -50,19 +50,31 @@ const refuse: Refuser = (code, text) => throwing(text ?? code);
 
 /** A private field can be opened only in the row and under the name for which it was hidden. */
 function displacedField(stored: unknown, upgraded: unknown, hasMoved: boolean): string | undefined {
-  if (!isRecord(stored) || (upgraded === stored && !hasMoved)) return undefined;
-  return Object.keys(stored).find((name) => {
-    const { hash } = Object(stored[name]);
+  if ((upgraded === stored && !hasMoved) || !isRecord(stored)) return undefined;
+  for (const name in stored) {
+    const hash = (stored[name] as { readonly hash?: unknown } | null)?.hash;
     if (typeof hash !== 'string' || !hasOnly(stored[name], privateParts) || !hashPattern.test(hash))
-      return false;
+      continue;
     const isInPlace = !hasMoved && Object(upgraded)[name]?.hash === hash;
-    return !isInPlace && JSON.stringify(upgraded).includes(hash);
-  });
+    if (!isInPlace && JSON.stringify(upgraded).includes(hash)) return name;
+  }
+  return undefined;
+}
+
+function checkStorable(
+  { runtime }: RunningCall,
+  key: string,
+  value: unknown,
+  found: RowFindings,
+): void {
+  found.failedAt = 'migration';
+  if (runtime.storedText(value) === null)
+    throwing(`the new value of ${key} is not plain JSON of at most ${rowBytesMax} bytes`);
 }
 
 /** The checks that rows and settings share. Returns the value as operations see it. */
 function inspectValue(
-  { runtime }: RunningCall,
+  call: RunningCall,
   { read, unknownField }: Pick<CollectionRules, 'read' | 'unknownField'>,
   { key, upgraded }: { readonly key: string; readonly upgraded: unknown },
   found: RowFindings,
@@ -72,12 +84,7 @@ function inspectValue(
   if (path !== null) found.unknownField = path;
   const value = read(key, upgraded);
   if (value !== upgraded && sortedText(value) !== sortedText(upgraded)) found.lacksDefaults = true;
-  if (found.lacksDefaults || found.migrations!.length > 0) {
-    found.failedAt = 'migration';
-    const text = runtime.storedText(value);
-    if (text === null || !fitsBytes(text, rowBytesMax))
-      throwing(`the new value of ${key} is not plain JSON of at most ${rowBytesMax} bytes`);
-  }
+  if (found.lacksDefaults || found.migrations!.length > 0) checkStorable(call, key, value, found);
   found.failedAt = 'schema';
   return value;
 }
@@ -85,7 +92,8 @@ function inspectValue(
 function inspectRow(
   call: RunningCall,
   rules: CollectionRules,
-  { key, stored }: { readonly key: string; readonly stored: unknown },
+  key: string,
+  stored: unknown,
   found: RowFindings,
 ): void {
   found.failedAt = 'id';
@@ -95,13 +103,21 @@ function inspectRow(
   const upgraded = rules.upgrade(key, stored, found.migrations);
   const displaced = displacedField(stored, upgraded, found.to !== undefined);
   if (displaced !== undefined) found.displacedField = displaced;
-  const row = inspectValue(call, rules, { key, upgraded }, found);
-  // An index function or a schema may change its argument.
-  const copy = rules.hasIndexes ? rules.sortedCopy(row) : null;
-  rules.parse(key, row, () => upgraded);
+  let row = upgraded;
+  // The schema would return a row with its exact pattern as it is, and `upgrade` has tried each `when` on it.
+  const isExact = row !== null && call.runtime.matches(row, rules.patterns.exact);
+  if (!isExact) {
+    const value = inspectValue(call, rules, { key, upgraded }, found);
+    // An index function or a schema may change its argument.
+    row = rules.sortedCopy(value);
+    rules.parse(key, value, () => upgraded);
+  } else if (found.migrations!.length > 0) checkStorable(call, key, row, found);
   found.failedAt = 'index';
-  const entries = rules.entriesFor(id!, copy).filter((entry) => entry !== null);
-  if (entries.length > 0) Object.assign(found, { id, entries });
+  const all = rules.entriesFor(id!, row, isExact);
+  const entries = all.includes(null) ? all.filter((entry) => entry !== null) : (all as string[]);
+  if (entries.length === 0) return;
+  found.id = id!;
+  found.entries = entries;
 }
 
 function inspectSettings(call: RunningCall, data: DataDeclaration, found: RowFindings): void {
@@ -116,55 +132,54 @@ function inspectSettings(call: RunningCall, data: DataDeclaration, found: RowFin
   checkSettingsSize(settings, throwing);
 }
 
+function inspect(call: RunningCall, data: DataDeclaration, key: string, found: RowFindings): void {
+  const { collections } = call;
+  const stored = call.rows.get(key);
+  const name = collectionOfKey(key);
+  const rules = collections.get(name);
+  if (rules !== undefined) inspectRow(call, rules, key, stored, found);
+  else if (key === settingsKey) inspectSettings(call, data, found);
+  else if (Object.hasOwn(data.counters ?? {}, name)) {
+    found.failedAt = 'counter';
+    if (idOfKey(name, key) === null) throwing(`${key} is not the key of a counter`);
+    checkedCount(key, stored, refuse);
+  } else if (key.startsWith(indexStatePrefix)) {
+    const { nextState, indexNames } = collections.get(key.slice(indexStatePrefix.length))!;
+    const state = nextState(stored as IndexState);
+    found.incomplete = indexNames.filter((index) => state[index]!.built !== sliceCount);
+  } else {
+    const move = moveAt(data, key, stored);
+    if (move === undefined) found.isStranded = true;
+    else found.migrations!.push(data.migrations!.indexOf(move));
+    if (move?.into == null) return;
+    found.to = keyIn(move.into, key);
+    inspectRow(call, collections.get(move.into)!, found.to, stored, found);
+  }
+}
+
 /** Returns the findings of the first keys, as many as fit into a reply. Each key must have a row. */
 export function inspectRows(
   call: RunningCall,
   data: DataDeclaration,
   keys: string[],
 ): RowFindings[] {
-  const known = new Map<string, CollectionRules>();
-  const rulesOf = (name: string): CollectionRules => {
-    if (!known.has(name)) known.set(name, collectionRules(data, name, refuse, call.runtime));
-    return known.get(name)!;
-  };
-  const inspect = (key: string, found: RowFindings): void => {
-    const stored = call.rows.get(key);
-    const name = collectionOfKey(key);
-    if (key === settingsKey) inspectSettings(call, data, found);
-    else if (Object.hasOwn(data.rows, name))
-      inspectRow(call, rulesOf(name), { key, stored }, found);
-    else if (Object.hasOwn(data.counters ?? {}, name)) {
-      found.failedAt = 'counter';
-      if (idOfKey(name, key) === null) throwing(`${key} is not the key of a counter`);
-      checkedCount(key, stored, refuse);
-    } else if (key.startsWith(indexStatePrefix)) {
-      const { nextState, indexNames } = rulesOf(key.slice(indexStatePrefix.length));
-      const state = nextState(stored as IndexState);
-      found.incomplete = indexNames.filter((index) => state[index]!.built !== sliceCount);
-    } else {
-      const move = moveAt(data, key, stored);
-      if (move === undefined) found.isStranded = true;
-      else found.migrations!.push(data.migrations!.indexOf(move));
-      if (move?.into == null) return;
-      found.to = keyIn(move.into, key);
-      inspectRow(call, rulesOf(move.into), { key: found.to, stored }, found);
-    }
-  };
+  const { storedText } = call.runtime;
   const findings: RowFindings[] = [];
-  let bytes = 0;
-  for (const key of keys) {
+  call.onRefusal = refuse;
+  for (let length = 0; findings.length < keys.length; ) {
     const found: RowFindings = { migrations: [], failedAt: 'migration' };
     try {
-      inspect(key, found);
+      inspect(call, data, keys[findings.length]!, found);
       delete found.failedAt;
     } catch (thrown) {
       found.mismatch = `${Object(thrown).message}`.slice(0, mismatchLengthMax).toWellFormed();
     }
     if (found.migrations!.length === 0) delete found.migrations;
-    const text = JSON.stringify(found);
-    bytes += (/^[ -~]*$/.test(text) ? 1 : 3) * text.length + 1;
-    if (bytes > replyBytesMax && findings.length > 0) break;
+    length += (storedText(found)?.length ?? replyLengthMax) + 1;
+    if (length > replyLengthMax && findings.length > 0) break;
     findings.push(found);
   }
+  // A character outside ASCII takes several bytes.
+  while (findings.length > 1 && storedText({ reply: findings }) === null) findings.length >>= 1;
   return findings;
 }

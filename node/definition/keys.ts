@@ -48,10 +48,11 @@ export function rowKey(collection: string, id: string): string {
 
 /** Null unless `rowKey` gives this key for an id. */
 export function idOfKey(collection: string, key: string): string | null {
-  if (!key.startsWith(collection + ':')) return null;
+  if (key[collection.length] !== ':' || !key.startsWith(collection)) return null;
   const text = key.slice(collection.length + 1);
+  if (!text.includes('%')) return text === '' || text.includes('/') ? null : text;
   const id = unescaped(text);
-  return id !== '' && escaped(id) === text ? id : null;
+  return escaped(id) === text ? id : null;
 }
 
 /** FNV-1a. Two more rounds carry the last character into the highest byte. */
@@ -68,10 +69,11 @@ export function shardOf(id: string): string {
   return shardNames[sliceOf(id) % shardNames.length]!;
 }
 
-export function groupPrefix(collection: string, index: string, group: IndexGroup): string {
+/** @param index - As COLLECTION.INDEX. */
+export function groupPrefix(index: string, group: IndexGroup): string {
   const isGroup = typeof group === 'string' || typeof group === 'boolean' || Number.isFinite(group);
   demand(isGroup, 'the group of an index must be a string, a number or a boolean');
-  return `${collection}.${index}:${escaped(`${group}`)}/`;
+  return index + ':' + escaped(group + '') + '/';
 }
 
 const padded = (number: number): string => `${number}`.padStart(numberDigits, '0');

@@ -243,7 +243,7 @@ function* listByIndex(
   const { limit, cursor } = pageBoundsOf(options);
   demand(!group || options.group !== undefined, `a list of ${index} needs a group`);
   const groups = group ? [options.group!] : [...shardNames];
-  const prefixes = groups.map((one) => groupPrefix(name, index, one)).filter(isStorable);
+  const prefixes = groups.map((one) => groupPrefix(name + '.' + index, one)).filter(isStorable);
   const mark = (): string => markOf(listed.table, prefixes[0] ?? '');
   const incomplete = (): never => refuse('index-incomplete', `reindex ${name} to read ${index}`);
 

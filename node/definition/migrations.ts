@@ -137,10 +137,12 @@ export function migrationText(migration: Migration): string {
   return `rename ${pairs.join(', ')}`;
 }
 
-function renamed(row: OldRow, names: Readonly<Record<string, string>>): unknown {
-  for (const [old, name] of Object.entries(names)) {
+function renamed(row: OldRow, olds: readonly string[], names: OldRow): unknown {
+  for (let at = 0; at < olds.length; at++) {
+    const old = olds[at]!;
+    const name = names[old] as string;
     if (!Object.hasOwn(row, old)) continue;
-    demand(!Object.hasOwn(row, name), `the row has both ${old} and ${name}`);
+    if (Object.hasOwn(row, name)) demand(false, `the row has both ${old} and ${name}`);
     row[name] = row[old];
     delete row[old];
   }
@@ -150,18 +152,20 @@ function renamed(row: OldRow, names: Readonly<Record<string, string>>): unknown 
 /** `run` gets a copy of the row, which it may change. */
 function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
   if ('run' in change) return change;
-  const hasAny = (names: readonly string[]) => (row: unknown) =>
-    isRecord(row) && names.some((name) => Object.hasOwn(row, name));
+  const olds = formerFields(change);
+  const when = (row: unknown): boolean => {
+    if (!isRecord(row)) return false;
+    for (let at = 0; at < olds.length; at++) if (Object.hasOwn(row, olds[at]!)) return true;
+    return false;
+  };
   if ('rename' in change)
-    return {
-      when: hasAny(Object.keys(change.rename)),
-      run: (row) => renamed(row, change.rename),
-      ignoresId: true,
-    };
+    return { when, run: (row) => renamed(row, olds, change.rename), ignoresId: true };
   if ('remove' in change) {
-    const isKept = ([name]: [string, unknown]): boolean => !change.remove.includes(name);
-    const run = (row: OldRow): unknown => Object.fromEntries(Object.entries(row).filter(isKept));
-    return { when: hasAny(change.remove), run, ignoresId: true };
+    const run = (row: OldRow): unknown => {
+      for (let at = 0; at < olds.length; at++) delete row[olds[at]!];
+      return row;
+    };
+    return { when, run, ignoresId: true };
   }
   const missing = (row: OldRow): string[] =>
     Object.keys(change.fill).filter((name) => !Object.hasOwn(row, name) || row[name] === undefined);
@@ -243,14 +247,17 @@ export function withMigrations(
     }
   };
   const checkCurrent = (row: unknown, key: string, refuse: Refusing): void => {
-    for (const step of steps)
-      if (resultOf(refuse, step, 'when', row, key))
-        refuse(`the migration ${nameOf(step)} would take the new value of ${key} for an old one`);
+    for (let at = 0; at < steps.length; at++)
+      if (resultOf(refuse, steps[at]!, 'when', row, key))
+        refuse(
+          `the migration ${nameOf(steps[at]!)} would take the new value of ${key} for an old one`,
+        );
   };
   const upgrade: MigratedValues['upgrade'] = (stored, key, refuse, applied) => {
     if (stored === null) return null;
     let row: unknown = stored;
-    for (const step of steps) {
+    for (let at = 0; at < steps.length; at++) {
+      const step = steps[at]!;
       if (!resultOf(refuse, step, 'when', row, key)) continue;
       row =
         sortedCopy(resultOf(refuse, step, 'run', row === stored ? sortedCopy(row) : row, key)) ??

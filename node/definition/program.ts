@@ -3,6 +3,7 @@ import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
 import { demand, hasOnly, taking } from './checks.ts';
 import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
+import { collectionRules } from './indexes.ts';
 import { parserOf } from './inputs.ts';
 import { inspectRows } from './inspect.ts';
 import { deploymentKey, settingsKey } from './keys.ts';
@@ -186,13 +187,19 @@ export function programOfDefinition(
 ): PlainProgram {
   demand(definition?.operations !== undefined, 'expected the result of defineTable');
   let running: PlainContext;
-  const refuse: Refuser = (code, text) => running.refuse(refusalText(code, text));
+  const refuseCall: Refuser = (code, text) => running.refuse(refusalText(code, text));
+  const refuse: Refuser = (code, text) => call.onRefusal(code, text);
+  const { data } = definition;
   const call: RunningCall = {
     rows: null as never,
     table: '',
     timeMs: 0,
     number: 0,
     refuse,
+    onRefusal: refuseCall,
+    collections: new Map(
+      Object.keys(data.rows).map((name) => [name, collectionRules(data, name, refuse, provided)]),
+    ),
     runtime: provided,
   };
   const handlerOf = handlersFor(call, definition, provided);
@@ -204,6 +211,7 @@ export function programOfDefinition(
   );
   const transact: PlainTransact = (message, rows, context) => {
     running = context;
+    call.onRefusal = refuseCall;
     call.rows = rows;
     call.table = context.table;
     call.timeMs = context.timeMs;
@@ -217,5 +225,5 @@ export function programOfDefinition(
     const fields = messageFields[kind].join(', ');
     return refuse('invalid-input', `the message of the ${kind} ${key} must be { ${fields} }`);
   };
-  return { transact, step: stepOf(definition, provided) };
+  return { transact, step: stepOf(call, definition) };
 }

@@ -6,7 +6,7 @@
  * so only an owner who could also edit the index state alone may say when the repairs are finished. Everyone
  * else needs the batches of `bulk.ts`, which reach every row.
  */
-import { type CollectionRules, collectionRules, type IndexState } from './indexes.ts';
+import type { CollectionRules, IndexState } from './indexes.ts';
 import { indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';
 import { movesOf } from './migrations.ts';
 import { collectionOfKey, keyIn, moveAt } from './moves.ts';
@@ -35,12 +35,11 @@ function isOwnEntry({ call, rules }: RepairedCollection, entry: string, id: unkn
   return isStorable(key) && rules.storedEntries(id, call.rows.get(key)).includes(entry);
 }
 
-function repairRow(collection: RepairedCollection, id: string): void {
+function repairRow(collection: RepairedCollection, key: string, stored: unknown): void {
   const { call, rules } = collection;
   const { rows } = call;
-  const key = rules.ids.keyOf(id);
-  const stored = rows.get(key);
-  if (stored === null) return;
+  const id = rules.ids.textOfKey(key);
+  if (id === null) return;
   const upgraded = rules.upgrade(key, stored);
   const row = rules.read(key, upgraded);
   if (row !== stored) rows.set(key, row);
@@ -48,10 +47,11 @@ function repairRow(collection: RepairedCollection, id: string): void {
   // An index function may change its argument.
   const after = rules.entriesFor(id, rules.sortedCopy(row));
   const before = row === upgraded ? after : rules.storedEntries(id, upgraded);
-  for (const [at, entry] of after.entries()) {
+  for (let at = 0; at < after.length; at++) {
+    const entry = after[at] ?? null;
     const old = before[at] ?? null;
     const isOldLeft = old !== null && old !== entry && rows.get(old) === id;
-    const holder = entry === null ? id : rows.get(entry);
+    const holder: unknown = entry === null ? id : rows.get(entry);
     if (isOldLeft) rows.set(old, null);
     if (holder !== id) {
       if (isOwnEntry(collection, entry!, holder))
@@ -76,7 +76,7 @@ function moveRow(collection: RepairedCollection, formerKey: string, stored: unkn
   rules.moves.find(key, call.rows.get);
   deleteFormer(call, collectionOfKey(formerKey), formerKey);
   call.rows.set(key, stored);
-  repairRow(collection, rules.ids.textOfKey(key)!);
+  repairRow(collection, key, stored);
 }
 
 function repairSettings(call: RunningCall, data: DataDeclaration): void {
@@ -90,11 +90,10 @@ function repairSettings(call: RunningCall, data: DataDeclaration): void {
 }
 
 export function repairRows(call: RunningCall, data: DataDeclaration, keys: string[]): null {
-  const moves = movesOf(data);
   const opened = new Map<string, RepairedCollection>();
   const open = (name: string): RepairedCollection => {
     if (!opened.has(name)) {
-      const rules = collectionRules(data, name, call.refuse, call.runtime);
+      const rules = call.collections.get(name)!;
       upkeepOf(call, name, rules).updateState();
       opened.set(name, { call, name, rules, marked: new Set() });
     }
@@ -103,14 +102,15 @@ export function repairRows(call: RunningCall, data: DataDeclaration, keys: strin
   for (const key of keys) {
     const stored = key !== '' && isStorable(key) ? call.rows.get(key) : null;
     if (stored === null) continue;
-    const [name = '', index] = collectionOfKey(key).split('.');
+    const owner = collectionOfKey(key);
+    if (call.collections.has(owner)) {
+      repairRow(open(owner), key, stored);
+      continue;
+    }
+    const [name = '', index] = owner.split('.');
     if (key === settingsKey) repairSettings(call, data);
-    else if (Object.hasOwn(data.rows, name)) {
-      const collection = open(name);
-      const id = collection.rules.ids.textOfKey(key);
-      if (index !== undefined) repairEntry(collection, index, key);
-      else if (id !== null) repairRow(collection, id);
-    } else if (moves.some(({ from }) => from === name)) {
+    else if (call.collections.has(name)) repairEntry(open(name), index!, key);
+    else if (movesOf(data).some(({ from }) => from === name)) {
       const into = index === undefined ? moveAt(data, key, stored)?.into : null;
       if (into === null) deleteFormer(call, name, key);
       else if (into !== undefined) moveRow(open(into), key, stored);
@@ -122,9 +122,8 @@ export function repairRows(call: RunningCall, data: DataDeclaration, keys: strin
 /** Marks all indexes as complete, and all moves as done. */
 export function finishRepairs(call: RunningCall, data: DataDeclaration): null {
   const { rows } = call;
-  for (const name of Object.keys(data.rows)) {
+  for (const [name, { nextState }] of call.collections) {
     const state = rows.get(indexStatePrefix + name) as IndexState | null;
-    const { nextState } = collectionRules(data, name, call.refuse, call.runtime);
     if (state !== null)
       rows.set(indexStatePrefix + name, nextState(state, { from: 0, to: sliceCount }));
   }

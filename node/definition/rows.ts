@@ -1,7 +1,7 @@
 /** The `db` of an operation: typed collections, counters and settings over the table's plain rows. */
 import { demand, taking } from './checks.ts';
 import { openCounter } from './counters.ts';
-import { type CollectionRules, collectionRules } from './indexes.ts';
+import type { CollectionRules } from './indexes.ts';
 import { fitsBytes, isStorable, rowKey, settingsKey } from './keys.ts';
 import { listRows, type RowRead } from './list.ts';
 import { type MigratedValues, withMigrations } from './migrations.ts';
@@ -225,7 +225,7 @@ export function databasesOf(call: RunningCall, data: DataDeclaration) {
   const reading: Record<string, object> = {};
   const writing: Record<string, object> = {};
   for (const [name, declared] of Object.entries(data.rows)) {
-    const rules = collectionRules(data, name, call.refuse, call.runtime);
+    const rules = call.collections.get(name)!;
     const isMoving = rules.moves.sources.length > 0 ? pendingMoveCheck(call, rules) : null;
     const opened = { ...declared, name, rules, isMoving };
     reading[name] = collectionReader(call, opened);

@@ -1,4 +1,5 @@
 /** What a definition gets from the runtime, in `programs/runtime/javascript/`. */
+import type { CollectionRules } from './indexes.ts';
 import type { KeyedValue, KeyOrder, RangeRead } from './list.ts';
 import type { ValuePattern } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
@@ -55,6 +56,10 @@ export type RunningCall = {
   timeMs: number;
   /** Differs from that of the previous call, which shares this object if the source runs. */
   number: number;
+  /** Calls `onRefusal`, which each entry point sets, because each ends a refused message in its own way. */
   readonly refuse: Refuser;
+  onRefusal: Refuser;
+  /** All entry points share these, because each call pays for their memory. */
+  readonly collections: ReadonlyMap<string, CollectionRules>;
   readonly runtime: RuntimeFunctions;
 };

@@ -16,6 +16,7 @@ export type StoredText = (value: unknown) => string | null;
 /** The last two are shortcuts, which can always decline with undefined. */
 export type ValueFunctions = {
   readonly storedText: StoredText;
+  readonly parseStored: (text: string) => unknown;
   readonly matches: (value: unknown, pattern: ValuePattern | null) => true | undefined;
   /** Copies a value that matches, as its schema would. */
   readonly copy: (value: unknown, pattern: ValuePattern | null) => unknown;
@@ -130,7 +131,7 @@ function sharedTypeCheck(schema: StandardSchema): TypeCheck {
 export function storedValues(
   schema: StandardSchema | undefined,
   subject: string,
-  { storedText: textOf, matches, copy }: ValueFunctions,
+  { storedText: textOf, parseStored, matches, copy }: ValueFunctions,
 ): StoredValues {
   const patterns = patternsOf(schema);
   const run = schemaRunOf(schema, subject);
@@ -164,7 +165,7 @@ export function storedValues(
     if (matches(stored, patterns.typed) || hasType(stored)) return stored;
     const text = textOf(stored);
     // A schema may change its argument.
-    const result = run(text === null ? sorted(stored) : JSON.parse(text));
+    const result = run(text === null ? sorted(stored) : parseStored(text));
     if (result.issues !== undefined)
       return refuse(
         `a stored value does not match its schema, at ${issueText(key, result.issues)}`,
@@ -219,7 +220,7 @@ export function storedValues(
   };
 
   const unknownField: StoredValues['unknownField'] = (stored) => {
-    const result = matches(stored, patterns.typed) ? null : run(sorted(stored));
+    const result = matches(stored, patterns.typed) ? null : run(sortedCopy(stored));
     if (result === null) return null;
     if (result.issues !== undefined) return undeclaredField(schema!, stored);
     const dropped: FieldPath[] = [];
@@ -229,7 +230,7 @@ export function storedValues(
 
   const sortedCopy = (value: unknown): unknown => {
     const text = textOf(value);
-    return text === null ? sorted(value) : JSON.parse(text);
+    return text === null ? sorted(value) : parseStored(text);
   };
 
   return { patterns, sortedCopy, read, write, unknownField };

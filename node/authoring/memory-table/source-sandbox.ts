@@ -68,6 +68,7 @@ async function loadRuntime() {
     runSigned: requests.runSigned,
     hashJson: (text) => bytesToHex(sha256(utf8ToBytes(text))),
     storedText: (value) => current().storedText(value),
+    parseStored: JSON.parse,
     readRow: (key, pattern) => current().readRow(key, pattern),
     rowText: (key) => current().rowText(key),
     lineOf: (key, pattern, row) => current().lineOf(key, pattern, row),

@@ -50,6 +50,7 @@ const compare = (a: string, b: string): number => compareBytes(utf8(a), utf8(b))
 
 const withoutRuntime: ValueFunctions = {
   storedText: () => null,
+  parseStored: JSON.parse,
   matches: () => undefined,
   copy: () => undefined,
 };
@@ -152,7 +153,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     // A list rejects an index that is unknown, incomplete or without groups.
     const work = listRows({ ...listed, read: orStored(listed.read) }, index, { group, limit: 1 });
     await answerReads(opened, work);
-    return opened.proveRange(groupPrefix(name, index, group));
+    return opened.proveRange(groupPrefix(`${name}.${index}`, group));
   };
   const keyOf = (id: RowId): string => ids.keyOf(ids.textOf(id));
   const get = async (id: RowId, recency?: RecencyOptions) => {

@@ -2,12 +2,14 @@
 // message, so the usual case makes few objects.
 import { checkSurplus } from './arguments.js';
 import { failureOf, reasonOf, shown } from './show.js';
-import { Flaw, keyBytesMax, keyText, textOf } from './values.js';
+import { Flaw, keyBytesMax, keyText, parseStored, textOf } from './values.js';
 
 const { parse, stringify } = JSON;
 
 let kit;
 let step;
+/** Whether the step promises not to change a message, so that equal ones need to be parsed only once. */
+let keepsMessages = false;
 /** The lines of the call's output. */
 const answer = [];
 /** Why the current message is refused. */
@@ -55,45 +57,41 @@ function runStep(row, message, context) {
 function render(text) {
   if (!text.startsWith('{"table":'))
     return '{"refuse":"this is the program of a table, not of a machine: use anwansi table create"}';
-  const start = text.indexOf('\n');
-  const { table, writer, timeMs, round } = parse(text.slice(0, start));
+  const lines = text.split('\n');
+  const { table, writer, timeMs, round } = parse(lines[0]);
   const from = { writer, key: null };
   const context = { table, key: '', from, timeMs, round, isEach: false, send, refuse };
-  // One list for all lines: `key, row` and `from, message`, with 1 before a message and 0 before a row.
-  const joined = text
-    .slice(start + 2)
-    .replaceAll(']\n=[', ',0,')
-    .replaceAll(']\n[', ',1,');
-  const given = parse(joined || '[]');
-  /** Needed only to undo a step. */
-  let lines;
-  for (let at = 0; at < given.length; ) {
-    const first = at;
-    const key = given[at];
-    let row = given[at + 1];
+  let givenLine;
+  let given;
+  // Each line `=[key,row]` is followed by the lines `[from,message]` of that row.
+  for (let at = 1; lines[at]; ) {
+    const line = lines[at++];
+    const pair = parseStored(line.slice(1));
+    const key = pair[0];
+    let row = pair[1];
     /** The row after its last accepted message. A step may have changed the object since. */
     let saved = null;
-    at += 3;
-    for (let isLast = false; !isLast; at += 3) {
-      isLast = given[at + 2] !== 1;
+    for (let isLast = false; !isLast; ) {
+      if (!keepsMessages || lines[at] !== givenLine) given = parseStored(lines[at]);
+      givenLine = lines[at++];
+      isLast = !lines[at] || lines[at].startsWith('=');
       context.key = key;
-      from.key = round === 1 ? null : given[at];
+      from.key = round === 1 ? null : given[0];
       // The lines of a batch count from 1.
-      context.isEach = given[at] === 0;
+      context.isEach = given[0] === 0;
       const length = answer.length;
       try {
-        saved = runStep(row, given[at + 1], context) ?? saved;
+        saved = runStep(row, given[1], context) ?? saved;
       } catch (thrown) {
-        answer.push(`?${stringify([given[at], failureText(thrown)])}`, '');
+        answer.push(`?${stringify([given[0], failureText(thrown)])}`, '');
         return answer.join('\n');
       }
       if (refusal !== null) {
         answer.length = length;
-        answer.push(`!${stringify([given[at], refusal])}`);
-        lines ??= text.split('\n');
-        saved ??= lines[1 + first / 3].slice(stringify(key).length + 3, -1);
+        answer.push(`!${stringify([given[0], refusal])}`);
+        saved ??= line.slice(stringify(key).length + 3, -1);
       }
-      if (!isLast) row = parse(saved);
+      if (!isLast) row = parseStored(saved);
     }
     answer.push('=' + saved);
   }
@@ -113,6 +111,7 @@ export function withStep(inner) {
     if (typeof module.step !== 'function')
       throw new TypeError(`the export step is not a function, but ${shown(module.step)}`);
     step = module.step;
+    keepsMessages = step[Symbol.for('anwansi:keeps-messages')] === true;
     kit.connect({ map: notAJob, combine: notAJob });
   };
   return { ...kit, render, connect };

@@ -7,9 +7,9 @@ import { shortcutsOf } from './shortcuts.js';
 import { failureOf, reasonOf, sentenceOf, shown, shownLengthMax } from './show.js';
 import { notAJob } from './step.js';
 import { updatesOf } from './updates.js';
-import { checkedText, Flaw, keyText, textOf } from './values.js';
+import { checkedText, Flaw, keyText, parseStored, setShortcuts, textOf } from './values.js';
 
-const { parse, stringify } = JSON;
+const { stringify } = JSON;
 /** As in protocol/table/transact/message.ts. */
 const reasonLengthMax = 200;
 /** The first rules whose hosts check signatures. */
@@ -31,7 +31,6 @@ let kit;
 let db;
 let cleanup;
 let updates;
-let decode;
 let transact;
 let input;
 const reads = [];
@@ -190,7 +189,7 @@ const context = {
 const handleInput = () => transact(input.message, db, context);
 
 function run(text) {
-  input = decode(text) ?? parse(text);
+  input = parseStored(text);
   context.table = input.table;
   context.key = input.key;
   context.from.writer = input.writer;
@@ -227,7 +226,7 @@ function connect(module) {
     if (!context.key.startsWith(markerPrefix)) return module.step(row, message, context);
     return context.round === 1 ? row : context.refuse(reservedReason);
   };
-  kit.connect({ map: notAJob, combine: notAJob, step });
+  kit.connect({ map: notAJob, combine: notAJob, step: Object.assign(step, module.step) });
 }
 
 /** The stored text of a value, or null if a table cannot store it. */
@@ -253,7 +252,7 @@ export function withTransact(inner, read, native) {
     () => input.separator,
   );
   db = plain;
-  decode = shortcuts.decode;
+  setShortcuts(shortcuts);
   cleanup = cleanupOf(native, { reads, writes, hiddenLines }, () => input.timeMs);
   updates = updatesOf({ read, timeOf: native }, cleanup, { reads, hiddenLines });
   // `RuntimeFunctions` in node/definition/runtime.ts.
@@ -265,6 +264,7 @@ export function withTransact(inner, read, native) {
     compare: native,
     isSealed: () => input.sealed === true,
     storedText,
+    parseStored,
   };
   // For `modules/signatures.js`. A step and a build have no input.
   globalThis[Symbol.for('anwansi:signatures')] = () =>

@@ -3,7 +3,7 @@
 // others, and all flaws, to the code here.
 import { classOf } from './show.js';
 
-const { stringify } = JSON;
+const { parse, stringify } = JSON;
 const { getPrototypeOf, keys, prototype: objectPrototype } = Object;
 const { isArray, prototype: arrayPrototype } = Array;
 const { ownKeys } = Reflect;
@@ -22,6 +22,17 @@ let encode;
 export function setEncoder(compiled) {
   encode = compiled;
 }
+
+/** Those of `shortcuts.js`, which only a program with transactions has. */
+let decode = () => undefined;
+let jsonWithin = decode;
+
+export function setShortcuts(shortcuts) {
+  ({ decode, jsonWithin } = shortcuts);
+}
+
+/** Parses JSON that the host or `textOf` has written. */
+export const parseStored = (text) => decode(text) ?? parse(text);
 
 /** A part of a value that would not be read back as it is. It is not an Error, which would record a stack. */
 export class Flaw {
@@ -56,6 +67,7 @@ function isLonger(text, bytes) {
 export function keyText(key) {
   if (typeof key !== 'string' || key === '') return null;
   return (
+    jsonWithin(key, keyBytesMax) ??
     encode(key, keyBytesMax, 0, null, null) ??
     (key.isWellFormed() && !isLonger(key, keyBytesMax) ? stringify(key) : null)
   );
@@ -131,6 +143,8 @@ const rowLimits = { bytesMax: valueBytesMax, depth: 0 };
  * @throws Flaw
  */
 export function textOf(value, limits) {
+  const quick = limits === undefined ? jsonWithin(value, valueBytesMax) : undefined;
+  if (quick !== undefined) return quick;
   const { bytesMax, depth } = limits ?? rowLimits;
   const compiled = encode(value, bytesMax, depthMax - depth, objectPrototype, arrayPrototype);
   if (compiled !== undefined) return compiled;
