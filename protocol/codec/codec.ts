@@ -17,7 +17,7 @@ import { sameBytes } from '../bytes.ts';
 import { unlessThrown } from '../errors.ts';
 import { CodecError } from './error.ts';
 import { readPlain, viewPlain, writePlain } from './plain.ts';
-import type { Shape, Wire } from './schema.ts';
+import { lossyReads, type Shape, type Wire } from './schema.ts';
 
 /** The canonical encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
 export type Codec<T> = {
@@ -32,8 +32,6 @@ export type Codec<T> = {
 
 /** Default maximum number of CBOR items in an encoding: a few milliseconds of work. */
 const headsMaxDefault = 65_536;
-/** Encoding more than this again, only to compare it, would keep a validator from voting. */
-const copiedBytesMax = 16 * 1024 * 1024;
 
 /** The rules of dag-cbor. We never use its links, and supporting them would add 4 kB to a web page. */
 const strictly = {
@@ -52,8 +50,9 @@ export type CodecOf<C> = C extends Codec<infer T> ? T : never;
 /**
  * A codec of at most `bytesMax` bytes for one shape.
  *
- * Decoding is total: any byte string gives a value or a {@link CodecError}. The library alone accepts
- * several encodings of one value, so the decoded value is re-encoded and compared with the input.
+ * Decoding is total: any byte string gives a value or a {@link CodecError}. `readPlain` accepts only
+ * canonical items, and a shape only what it would write. The library, which gets all other bytes, accepts
+ * several encodings of one value, so such a value is encoded again and compared with the input.
  *
  * @param headsMax - Maximum number of CBOR items in an encoding, counting both lists and their entries.
  */
@@ -103,13 +102,15 @@ function codecBy<T>(
       mark('E1');
       throw new CodecError({ code: 'CODEC_TOO_LONG', bytes: bytes.length, bytesMax });
     }
-    if (!headsWithin(bytes, headsMax)) {
+    if (bytes.length > headsMax && !headsWithin(bytes, headsMax)) {
       mark('E6');
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
     }
     const plain = readPlain(bytes);
-    const value = shaped(shape, plain ?? parse(read, bytes), name);
-    if (!isWrittenAs(shape, value, bytes, plain)) {
+    const { count } = lossyReads;
+    const value = shaped(shape, plain === undefined ? parse(read, bytes) : plain, name);
+    const isExact = plain !== undefined && lossyReads.count === count;
+    if (!isExact && !isWrittenAs(shape, value, bytes)) {
       mark('E4');
       throw new CodecError({ code: 'CODEC_NOT_CANONICAL' });
     }
@@ -119,25 +120,9 @@ function codecBy<T>(
   return { name, bytesMax, shape, encode, decode };
 }
 
-function isSameWire(a: Wire, b: Wire | undefined): boolean {
-  if (a instanceof Uint8Array && b instanceof Uint8Array) return a === b || sameBytes(a, b);
-  if (!Array.isArray(a) || !Array.isArray(b)) return a === b;
-  return a.length === b.length && a.every((item, at) => isSameWire(item, b[at]));
-}
-
-/** @param plain - What `readPlain` has made of the bytes, which are then its canonical encoding. */
-function isWrittenAs<T>(
-  shape: Shape<T>,
-  value: T,
-  bytes: Uint8Array,
-  plain: Wire | undefined,
-): boolean {
+function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
   try {
-    const wire = shape.write(value);
-    return (
-      (bytes.length > copiedBytesMax && isSameWire(wire, plain)) ||
-      sameBytes(viewPlain(wire), bytes)
-    );
+    return sameBytes(viewPlain(shape.write(value)), bytes);
   } catch (error) {
     // A string that started with two U+FEFF characters still starts with one after decoding.
     if (error instanceof CodecError) return false;

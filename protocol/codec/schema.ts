@@ -4,7 +4,10 @@ import { CodecError } from './error.ts';
 /** The dag-cbor values that we use: integers, strings, bytes, booleans, null, and arrays of them. */
 export type Wire = number | bigint | string | boolean | null | Uint8Array | readonly Wire[];
 
-/** How one type is encoded and decoded. `read` rejects anything that `write` would not produce. */
+/**
+ * How one type is encoded and decoded. `read` must reject anything that `write` would not produce, or count it
+ * in {@link lossyReads}. A codec relies on that to accept only one encoding of each value.
+ */
 export type Shape<T> = {
   // These are methods, so that the shape of a struct is assignable to `Shape<unknown>`.
   write(value: T): Wire;
@@ -12,6 +15,9 @@ export type Shape<T> = {
   /** Absent in a shape whose `read` is written by hand. It has no effect on the encoding. */
   readonly form?: ShapeForm;
 };
+
+/** Counts the values that may not be written as they were read. Rule E4 decides them, after all shapes. */
+export const lossyReads = { count: 0 };
 
 /** The fields of a struct, in the order of their encoding. */
 export type StructLayout = Readonly<Record<string, Shape<unknown>>>;
@@ -84,16 +90,13 @@ export function fixedBytes(length: number): Shape<Uint8Array> {
 
 /** Between `min` and `max` bytes. */
 export function bytesUpTo(max: number, min = 0): Shape<Uint8Array> {
-  const check = (value: Uint8Array, at: string): Uint8Array => {
+  const check = (value: Wire, at: string): Uint8Array => {
+    if (!(value instanceof Uint8Array)) refuse(at, 'bytes');
     if (value.length < min || value.length > max)
       throw new CodecError({ code: 'CODEC_RANGE', at, value: `${value.length} bytes`, min, max });
     return value;
   };
-  return {
-    form: { kind: 'bytes', min, max },
-    write: (value) => check(value, ''),
-    read: (wire, at) => (wire instanceof Uint8Array ? check(wire, at) : refuse(at, 'bytes')),
-  };
+  return { form: { kind: 'bytes', min, max }, write: (value) => check(value, ''), read: check };
 }
 
 /** Like {@link markedText}, but refuses to write a leading U+FEFF, which no other node would accept. */
@@ -179,17 +182,22 @@ export type Fields<T> = { readonly [K in keyof T]: Shape<T[K]> };
 
 /** Named fields, written as an array in the order given here. */
 export function struct<T extends Record<string, unknown>>(fields: Fields<T>): Shape<Readonly<T>> {
-  const names = Object.keys(fields) as (keyof T & string)[];
+  const names = Object.keys(fields);
+  const shapes: Shape<unknown>[] = Object.values(fields);
   return {
     form: { kind: 'struct', layouts: [fields] },
-    write: (value) => names.map((name) => fields[name].write(value[name])),
+    write: (value) => {
+      const wire: Wire[] = [];
+      for (let index = 0; index < names.length; index++)
+        wire.push(shapes[index]!.write(value[names[index]!]));
+      return wire;
+    },
     read: (wire, at) => {
       if (!Array.isArray(wire) || wire.length !== names.length)
         refuse(at, `${names.length} fields`);
-      const value: Partial<T> = {};
-      names.forEach((name, index) => {
-        value[name] = fields[name].read((wire as Wire[])[index]!, `${at}.${name}`);
-      });
+      const value: Record<string, unknown> = {};
+      for (let index = 0; index < names.length; index++)
+        value[names[index]!] = shapes[index]!.read(wire[index], `${at}.${names[index]}`);
       return value as T;
     },
   };
