@@ -4,7 +4,7 @@ import { ed25519 } from '@noble/curves/ed25519.js';
 import { bytesToNumberLE } from '@noble/curves/utils.js';
 import { sha512 } from '@noble/hashes/sha2.js';
 import { mark } from '../assert.ts';
-import { hex } from '../bytes.ts';
+import { hex, joinBytes } from '../bytes.ts';
 import { tryOrNull } from '../errors.ts';
 import { recent } from '../lru.ts';
 import { publicKeyBytes, seatCountMax } from '../params.ts';
@@ -84,11 +84,16 @@ export function littleEndian(bytes: Uint8Array): bigint {
   return bytesToNumberLE(bytes);
 }
 
+let hostSha512: (bytes: Uint8Array) => Uint8Array = sha512;
+
+/** Installs a faster SHA-512, which must give the same results. */
+export function installSha512(next: typeof hostSha512): void {
+  hostSha512 = next;
+}
+
 /** SHA-512 of the joined parts. */
 export function sha512Of(...parts: readonly Uint8Array[]): Uint8Array {
-  const state = sha512.create();
-  for (const part of parts) state.update(part);
-  return state.digest();
+  return hostSha512(joinBytes(parts));
 }
 
 /** SHA-512 of the joined parts as a little-endian integer modulo L. */
