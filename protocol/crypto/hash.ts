@@ -136,9 +136,12 @@ export function writeUint32(bytes: Uint8Array, at: number, value: number): void 
 /** Writes an integer below 2^53 as 8 bytes, big-endian. */
 export function writeUint64(bytes: Uint8Array, at: number, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, 'a hashed integer is exact');
-  const low = value % 2 ** 32;
-  writeUint32(bytes, at, (value - low) / 2 ** 32);
-  writeUint32(bytes, at + 4, low);
+  const low = value >>> 0;
+  const high = (value - low) / 2 ** 32;
+  for (let index = 0; index < 4; index++) {
+    bytes[at + index] = high >>> (24 - 8 * index);
+    bytes[at + 4 + index] = low >>> (24 - 8 * index);
+  }
 }
 
 /** An integer below 2^53 as 8 bytes, big-endian. */

@@ -14,10 +14,10 @@ import {
   text,
   uint,
 } from '../codec/schema.ts';
-import { uint64 } from '../crypto/hash.ts';
+import { writeUint64 } from '../crypto/hash.ts';
 import { type LaneState, laneCodec } from '../lane/lane.ts';
 import { type LegacyLane, legacyLaneCodec } from '../lane/legacy/lane.ts';
-import { mapGet, mapKeysFrom, mapUpdate, type StateMap } from '../merkle/map.ts';
+import { type MapScan, mapGet, mapScan, mapUpdate, type StateMap } from '../merkle/map.ts';
 import {
   digestBytes,
   heightMax,
@@ -27,7 +27,7 @@ import {
   timeMsMax,
   viewMax,
 } from '../params.ts';
-import { decodedValue, rememberDecoded } from './decoded-values.ts';
+import { decodedValue } from './decoded-values.ts';
 import {
   changesCodec,
   type Epoch,
@@ -88,37 +88,48 @@ const countCodec = codec('count', 16, uint(2 ** 32));
 const nonceNameCodec = codec('nonce name', 64, fixedBytes(publicKeyBytes + 8));
 export const seatCodec: Codec<Seat> = codec('seat', 256, seatShape);
 
+/** A key of the state: an ASCII tag, and the parts of a name. A number takes 8 bytes, big-endian. */
+export function stateKey(tag: string, ...parts: readonly (Uint8Array | number)[]): Uint8Array {
+  let length = tag.length;
+  for (const part of parts) length += typeof part === 'number' ? 8 : part.length;
+  const key = new Uint8Array(length);
+  let at = 0;
+  for (; at < tag.length; at++) key[at] = tag.charCodeAt(at);
+  for (const part of parts) {
+    if (typeof part === 'number') writeUint64(key, at, part);
+    else key.set(part, at);
+    at += typeof part === 'number' ? 8 : part.length;
+  }
+  return key;
+}
+
 /** Keys of the state, each a tag and a name. */
 export const stateKeys = {
-  job: (id: Uint8Array) => concatBytes(utf8('job/'), id),
-  lane: (id: Uint8Array, lane: number) => concatBytes(utf8('lane/'), id, uint64(lane)),
-  certified: (id: Uint8Array, lane: number) => concatBytes(utf8('certified/'), id, uint64(lane)),
-  account: (key: Uint8Array) => concatBytes(utf8('account/'), key),
-  seat: (index: number) => concatBytes(utf8('seat/'), uint64(index)),
-  recent: (height: number) => concatBytes(utf8('recent/'), uint64(height % recentHeightCount)),
-  nonce: (submitter: Uint8Array, nonce: bigint) =>
-    concatBytes(utf8('nonce/'), submitter, uint64Big(nonce)),
+  job: (id: Uint8Array) => stateKey('job/', id),
+  lane: (id: Uint8Array, lane: number) => stateKey('lane/', id, lane),
+  certified: (id: Uint8Array, lane: number) => stateKey('certified/', id, lane),
+  account: (key: Uint8Array) => stateKey('account/', key),
+  seat: (index: number) => stateKey('seat/', index),
+  recent: (height: number) => stateKey('recent/', height % recentHeightCount),
+  nonce: (submitter: Uint8Array, nonce: bigint) => stateKey('nonce/', submitter, uint64Big(nonce)),
   /** How many nonces expire at the end of a second of running time, and which ones. */
-  expiries: (second: number) => concatBytes(utf8('expiries/'), uint64(second)),
-  expiry: (second: number, place: number) =>
-    concatBytes(utf8('expiry/'), uint64(second), uint64(place)),
+  expiries: (second: number) => stateKey('expiries/', second),
+  expiry: (second: number, place: number) => stateKey('expiry/', second, place),
   /** Removed together with the nonce. */
-  charge: (account: Uint8Array, nonce: bigint) =>
-    concatBytes(utf8('charge/'), account, uint64Big(nonce)),
+  charge: (account: Uint8Array, nonce: bigint) => stateKey('charge/', account, uint64Big(nonce)),
   ordered: () => utf8('ordered'),
   open: () => utf8('open'),
   /** From rules 2: the lanes to check at a given tick, and the lanes that a block draws. */
-  due: (tick: number) => concatBytes(utf8('due/'), uint64(tick)),
-  duePages: (tick: number) => concatBytes(utf8('due-pages/'), uint64(tick)),
-  duePage: (tick: number, page: number) =>
-    concatBytes(utf8('due-page/'), uint64(tick), uint64(page)),
+  due: (tick: number) => stateKey('due/', tick),
+  duePages: (tick: number) => stateKey('due-pages/', tick),
+  duePage: (tick: number, page: number) => stateKey('due-page/', tick, page),
   undrawn: () => utf8('undrawn'),
   drawn: () => utf8('drawn'),
   /** Jobs whose records leave the state at a height. */
-  leaving: (height: number) => concatBytes(utf8('leaving/'), uint64(height)),
+  leaving: (height: number) => stateKey('leaving/', height),
   /** In networks whose seats can change: the epoch, seat sets by digest, and pending changes. */
   epoch: () => utf8('epoch'),
-  seats: (digest: Uint8Array) => concatBytes(utf8('seats/'), digest),
+  seats: (digest: Uint8Array) => stateKey('seats/', digest),
   members: () => utf8('members'),
   changes: () => utf8('changes'),
   bonds: () => utf8('bonds'),
@@ -145,10 +156,7 @@ type EntryChange = {
 };
 
 function write({ value, encode }: EntryChange): Uint8Array | null {
-  if (value === null) return null;
-  const bytes = encode(value as never);
-  rememberDecoded(bytes, value);
-  return bytes;
+  return value === null ? null : encode(value as never);
 }
 
 /** The work of a block so far, under rules with weights. A failed attempt does not roll it back. */
@@ -198,9 +206,10 @@ export class StateCursor {
 
   #get<T>(format: Codec<T>, key: Uint8Array): T | null {
     this.work++;
-    const changed = this.#changes.size === 0 ? undefined : this.#changes.get(byteText(key));
+    const name = byteText(key);
+    const changed = this.#changes.get(name);
     if (changed !== undefined) return changed.value as T | null;
-    const bytes = mapGet(this.#base, key);
+    const bytes = mapGet(this.#base, key, name);
     return bytes === null ? null : decodedValue(bytes, format.decode);
   }
 
@@ -254,9 +263,9 @@ export class StateCursor {
     };
   }
 
-  /** The keys that the state had before this cursor's changes, in the order of their paths. */
-  baseKeysFrom(path: Uint8Array): Iterable<Uint8Array> {
-    return mapKeysFrom(this.#base, path);
+  /** Scans the keys that the state had before this cursor's changes. */
+  scanBase(scan: MapScan): Uint8Array | null {
+    return mapScan(this.#base, scan);
   }
 
   /** The chain time that jumps have skipped (`time-jump.ts`). It is read once, and is not `work`. */

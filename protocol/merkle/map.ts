@@ -56,8 +56,7 @@ export function mapPath(key: Uint8Array): Digest {
 const paths = new Map<string, Digest>();
 const pathCountMax = 16_384;
 
-function knownPath(key: Uint8Array): Digest {
-  const name = byteText(key);
+function knownPath(key: Uint8Array, name = byteText(key)): Digest {
   let path = paths.get(name);
   if (path === undefined) {
     if (paths.size >= pathCountMax) paths.clear();
@@ -66,12 +65,15 @@ function knownPath(key: Uint8Array): Digest {
   return path;
 }
 
-/** The value under a key, or null. The bytes are shared with the map; do not change them. */
-export function mapGet(map: StateMap, key: Uint8Array): Uint8Array | null {
-  const path = knownPath(key);
+/**
+ * The value under a key, or null. The bytes are shared with the map; do not change them.
+ * @param name - The key's `byteText`, if the caller has it.
+ */
+export function mapGet(map: StateMap, key: Uint8Array, name?: string): Uint8Array | null {
+  const path = knownPath(key, name);
   let node = map.top;
   for (let depth = 0; node?.kind === 'inner'; depth++)
-    node = turnsRight(path, depth) ? node.right : node.left;
+    node = path[depth >> 3]! & (128 >> (depth & 7)) ? node.right : node.left;
   if (node === null || !isLeafAt(node, path)) return null;
   node.value ??= leafValue(node);
   return node.value;
@@ -105,25 +107,52 @@ export function* mapEntries({ top }: StateMap): Generator<MapEntry, void, undefi
   for (const leaf of leavesOf(top)) yield { key: leafKey(leaf), value: leafValue(leaf) };
 }
 
-/** The keys whose path is at least `from`, in ascending order of path. */
-export function* mapKeysFrom({ top }: StateMap, from: Uint8Array): Generator<Uint8Array> {
-  const later: (MapNode | null)[] = [];
+/** Passes `count` keys, from the path `from` on, and visits those that begin with `tag`. */
+export type MapScan = {
+  readonly from: Uint8Array;
+  readonly count: number;
+  readonly tag: string;
+  /** Returns true to end the scan. */
+  readonly visit: (key: Uint8Array) => boolean;
+};
+
+/** Scans in ascending order of path. Returns the path of the last key, or null if the keys ran out before. */
+export function mapScan(
+  { top }: StateMap,
+  { from, count, tag, visit }: MapScan,
+): Uint8Array | null {
+  const open: (MapNode | null)[] = [];
   let node = top;
   for (let depth = 0; node?.kind === 'inner'; depth++) {
     const isRight = turnsRight(from, depth);
-    if (!isRight) later.push(node.right);
+    if (!isRight) open.push(node.right);
     node = isRight ? node.right : node.left;
   }
-  if (node !== null && compareBytes(leafPath(node), from) >= 0) later.push(node);
-  for (const subtree of later.reverse()) for (const leaf of leavesOf(subtree)) yield leafKey(leaf);
+  if (node !== null && compareBytes(leafPath(node), from) >= 0) open.push(node);
+  for (let left = count; open.length > 0; ) {
+    const next = open.pop()!;
+    if (next === null) continue;
+    if (next.kind === 'inner') open.push(next.right, next.left);
+    else {
+      const hasTag =
+        next.packed.startsWith(tag, pathBytes) && next.valueAt >= pathBytes + tag.length;
+      if ((hasTag && visit(leafKey(next))) || --left === 0) return leafPath(next);
+    }
+  }
+  return null;
 }
+
+/** A node's store and each of its indexes ask for the changes of the same final block. */
+let compared = { before: emptyMap, after: emptyMap, changes: [] as readonly MapChange[] };
 
 /**
  * The changes that turn `before` into `after`, in ascending order of path. Shared nodes are skipped:
  * after a batch of `k` changes of `n` keys it costs about k log2(n) steps.
  */
 export function mapChanges(before: StateMap, after: StateMap): readonly MapChange[] {
-  return [...eachMapChange(before, after)];
+  if (compared.before !== before || compared.after !== after)
+    compared = { before, after, changes: [...eachMapChange(before, after)] };
+  return compared.changes;
 }
 
 /** Like {@link mapChanges}, without holding all changes in memory. */

@@ -64,7 +64,11 @@ export function nextLookMs(cursor: StateCursor, fromMs: number, toMs: number): n
   if (behind(cursor, 'lanes').get() !== null) return fromMs;
   // The deadlines of a lane stay in the agenda after the lane has ended.
   const isOpen = (ref: LaneRef): boolean => anyLane(cursor, ref)?.outcome === 'open';
-  for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++)
-    if (cursor.due(tick).some(isOpen) || cursor.duePages(tick).get() !== null) return tick * tickMs;
+  for (let tick = Math.floor(fromMs / tickMs) + 1; tick * tickMs < toMs; tick++) {
+    const lanes = cursor.due(tick);
+    // A later tick has pages only if it has more lanes beside them.
+    if (lanes.length > 0 && (lanes.some(isOpen) || cursor.duePages(tick).get() !== null))
+      return tick * tickMs;
+  }
   return toMs;
 }

@@ -7,28 +7,26 @@
  * @see spec/protocol/time.md L68, L69
  */
 import { mark } from '../../assert.ts';
-import { concatBytes, utf8 } from '../../bytes.ts';
+import { utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
 import { fixedBytes, list, uint } from '../../codec/schema.ts';
-import { uint64, zeroDigest } from '../../crypto/hash.ts';
-import { mapPath } from '../../merkle/map.ts';
+import { zeroDigest } from '../../crypto/hash.ts';
 import { digestBytes } from '../../params.ts';
 import type { RulesFeatures } from '../../versions.ts';
-import type { StateCursor } from '../state.ts';
+import { type StateCursor, stateKey } from '../state.ts';
 import type { MachineLedger } from './store.ts';
 
 const radix = 256;
 const levelCount = 5;
 const nodeCodec = codec('timers', 1_024, list(uint(radix - 1), radix, 1));
 const pathCodec = codec('timer scan', 64, fixedBytes(digestBytes));
-const wakeTag = utf8('wake/');
 
 /** The most keys that a block visits after a switch, and the most seconds that it indexes. */
 export const scanLimits = { keys: 4_096, seconds: 128 } as const;
 
 /** @param prefix - The first `level` bytes of the seconds below the node, as a number. */
 export function timerNode(cursor: StateCursor, level: number, prefix: number) {
-  return cursor.place(nodeCodec, concatBytes(utf8('timers/'), uint64(level), uint64(prefix)));
+  return cursor.place(nodeCodec, stateKey('timers/', level, prefix));
 }
 
 function indexSecond(cursor: StateCursor, second: number, hasTimers: boolean): void {
@@ -71,30 +69,17 @@ export function hasTimerIndex(cursor: StateCursor, { timeJumps }: RulesFeatures)
   return timeJumps && timerScan(cursor).get() === null;
 }
 
-/** The second of a key of `wake/`; null for any other key of the state. */
-function readWakeKey(key: Uint8Array): number | null {
-  if (!wakeTag.every((byte, at) => key[at] === byte)) return null;
-  return key.subarray(-levelCount).reduce((sum, digit) => sum * radix + digit, 0);
-}
-
 /** Indexes the next few timers of earlier rules. The state is ordered by hash, so all keys must be read. */
 export function indexEarlierTimers(cursor: StateCursor, isSwitch: boolean): void {
   const place = timerScan(cursor);
   const from = isSwitch ? zeroDigest : place.get();
   if (from === null) return;
   mark('L69');
-  let visited = 0;
   let indexed = 0;
-  for (const key of cursor.baseKeysFrom(from)) {
-    const second = readWakeKey(key);
-    if (second !== null) {
-      indexSecond(cursor, second, true);
-      indexed += 1;
-    }
-    if (++visited === scanLimits.keys || indexed === scanLimits.seconds) {
-      place.set(mapPath(key));
-      return;
-    }
-  }
-  place.set(null);
+  const visit = (key: Uint8Array): boolean => {
+    const second = key.subarray(-levelCount).reduce((sum, digit) => sum * radix + digit, 0);
+    indexSecond(cursor, second, true);
+    return ++indexed === scanLimits.seconds;
+  };
+  place.set(cursor.scanBase({ from, count: scanLimits.keys, tag: 'wake/', visit }));
 }

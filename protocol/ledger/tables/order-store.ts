@@ -1,7 +1,7 @@
 /** What the state stores about orders, and under which keys. */
 
 import { assert } from '../../assert.ts';
-import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
+import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
 import { layouts, variant } from '../../codec/layouts.ts';
@@ -15,7 +15,7 @@ import {
   uint,
   union,
 } from '../../codec/schema.ts';
-import { hash, uint64 } from '../../crypto/hash.ts';
+import { hash } from '../../crypto/hash.ts';
 import { digestBytes, heightMax, seatCountMax, timeMsMax } from '../../params.ts';
 import {
   batchTagShape,
@@ -35,7 +35,7 @@ import {
 import { profileShape } from '../../table/encoding/profile.ts';
 import { countShape } from '../../table/encoding/rounds.ts';
 import { largeOrderLimits } from '../../table/limits.ts';
-import { type StateCursor, uint64Big } from '../state.ts';
+import { type StateCursor, stateKey, uint64Big } from '../state.ts';
 import { queuedCountMax, transitionShape } from './store.ts';
 
 /** The number of waiting orders that one entry of the state lists. */
@@ -129,7 +129,7 @@ const profileCodec = /* @__PURE__ */ codec('profile', 1_024, profileShape);
 const keptShape = struct({ first: countShape, next: countShape, removedMs: uint(timeMsMax) });
 export type KeptOutcomes = ShapeOf<typeof keptShape>;
 const keptCodec = /* @__PURE__ */ codec('kept outcomes', 64, keptShape);
-const keptTag = /* @__PURE__ */ utf8('outcomes/');
+export const keptTag = 'outcomes/';
 const outcomeCodec = /* @__PURE__ */ codec(
   'kept outcome',
   32,
@@ -138,22 +138,19 @@ const outcomeCodec = /* @__PURE__ */ codec(
 
 export const orderKeys = {
   order: (table: Uint8Array, { writer, tag }: OrderName) =>
-    concatBytes(utf8('order/'), table, writer, uint64Big(tag)),
-  count: (table: Uint8Array) => concatBytes(utf8('table-orders/'), table),
-  room: (table: Uint8Array) => concatBytes(utf8('order-room/'), table),
-  page: (table: Uint8Array, page: number) => concatBytes(utf8('order-page/'), table, uint64(page)),
-  group: (table: Uint8Array) => concatBytes(utf8('table-group/'), table),
-  profile: (table: Uint8Array) => concatBytes(utf8('table-profile/'), table),
-  kept: (table: Uint8Array, writer: Uint8Array) => concatBytes(keptTag, table, writer),
+    stateKey('order/', table, writer, uint64Big(tag)),
+  count: (table: Uint8Array) => stateKey('table-orders/', table),
+  room: (table: Uint8Array) => stateKey('order-room/', table),
+  page: (table: Uint8Array, page: number) => stateKey('order-page/', table, page),
+  group: (table: Uint8Array) => stateKey('table-group/', table),
+  profile: (table: Uint8Array) => stateKey('table-profile/', table),
+  kept: (table: Uint8Array, writer: Uint8Array) => stateKey(keptTag, table, writer),
   outcome: (table: Uint8Array, writer: Uint8Array, number: number) =>
-    concatBytes(utf8('outcome/'), table, writer, uint64(number)),
+    stateKey('outcome/', table, writer, number),
 };
 
-/** The inverse of `orderKeys.kept`; null for any other key of the state. */
-export function readKeptKey(
-  key: Uint8Array,
-): { readonly table: Uint8Array; readonly writer: Uint8Array } | null {
-  if (!keptTag.every((byte, at) => key[at] === byte)) return null;
+/** The inverse of `orderKeys.kept`. */
+export function readKeptKey(key: Uint8Array): Readonly<Record<'table' | 'writer', Uint8Array>> {
   const writerAt = keptTag.length + digestBytes;
   return { table: key.subarray(keptTag.length, writerAt), writer: key.subarray(writerAt) };
 }

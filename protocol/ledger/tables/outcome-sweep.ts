@@ -10,11 +10,10 @@ import { utf8 } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
 import { fixedBytes } from '../../codec/schema.ts';
 import { zeroDigest } from '../../crypto/hash.ts';
-import { mapPath } from '../../merkle/map.ts';
 import { digestBytes } from '../../params.ts';
 import type { StateCursor } from '../state.ts';
 import { removeOutcomes } from './order-outcomes.ts';
-import { orderStore, readKeptKey } from './order-store.ts';
+import { keptTag, orderStore, readKeptKey } from './order-store.ts';
 
 /** Thirty days, so that a writer still finds its last outcomes after a long outage. */
 export const outcomeLifeMs = 30 * 86_400_000;
@@ -33,16 +32,13 @@ export function sweepOutcomes(cursor: StateCursor, timeMs: number): void {
   mark('Z167');
   const place = sweepPlace(cursor);
   const untilMs = timeMs - outcomeLifeMs;
-  let visited = 0;
   let count: number = sweepLimits.outcomes;
-  for (const key of cursor.baseKeysFrom(place.get() ?? zeroDigest)) {
+  const visit = (key: Uint8Array): boolean => {
     count -= removeUnder(cursor, key, { count, untilMs });
-    if (++visited === sweepLimits.keys || count === 0) {
-      place.set(mapPath(key));
-      return;
-    }
-  }
-  place.set(null);
+    return count === 0;
+  };
+  const from = place.get() ?? zeroDigest;
+  place.set(cursor.scanBase({ from, count: sweepLimits.keys, tag: keptTag, visit }));
 }
 
 /** Returns how many outcomes it has removed. */
@@ -52,7 +48,6 @@ function removeUnder(
   limit: Parameters<typeof removeOutcomes>[3],
 ): number {
   const name = readKeptKey(key);
-  if (name === null) return 0;
   const store = orderStore(cursor, name.table);
   const before = store.kept(name.writer).existing();
   const after = removeOutcomes(store, name.writer, before, limit);

@@ -1,6 +1,6 @@
 /** What the state stores about tables, and under which keys. */
 
-import { concatBytes, utf8 } from '../../bytes.ts';
+import { utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
 import { layouts, variant } from '../../codec/layouts.ts';
@@ -15,7 +15,6 @@ import {
   uint,
   union,
 } from '../../codec/schema.ts';
-import { uint64 } from '../../crypto/hash.ts';
 import { heightMax, seatCountMax, timeMsMax } from '../../params.ts';
 import {
   tableBatchFields,
@@ -35,7 +34,7 @@ import {
   withPatchOfFormat,
 } from '../../table/encoding/rounds.ts';
 import { separatorShape } from '../../table/trie/path.ts';
-import type { StateCursor } from '../state.ts';
+import { type StateCursor, stateKey } from '../state.ts';
 
 /** The maximum number of batches queued for one table. The owner gets one extra slot. */
 export const queuedCountMax = 16;
@@ -159,16 +158,16 @@ const waitingCodec = /* @__PURE__ */ codec('waiting task', 64, addressShape);
 const bytesCodec = codec('table bytes', 16, uint(2 ** 52, 1));
 
 export const tableKeys = {
-  head: (table: Uint8Array) => concatBytes(utf8('table/'), table),
-  queue: (table: Uint8Array) => concatBytes(utf8('table-queue/'), table),
-  run: (table: Uint8Array) => concatBytes(utf8('table-run/'), table),
+  head: (table: Uint8Array) => stateKey('table/', table),
+  queue: (table: Uint8Array) => stateKey('table-queue/', table),
+  run: (table: Uint8Array) => stateKey('table-run/', table),
   /** Each record overwrites the record 8,192 before it. */
   transition: (table: Uint8Array, number: number) =>
-    concatBytes(utf8('transition/'), table, uint64(number % transitionCountMax)),
-  due: (second: number) => concatBytes(utf8('tables-due/'), uint64(second)),
+    stateKey('transition/', table, number % transitionCountMax),
+  due: (second: number) => stateKey('tables-due/', second),
   bytes: () => utf8('table-bytes'),
   places: () => utf8('table-places'),
-  waiting: (number: number) => concatBytes(utf8('table-waiting/'), uint64(number)),
+  waiting: (number: number) => stateKey('table-waiting/', number),
 };
 
 /** The part of the state that tables use. Each accessor returns an entry with `get` and `set`. */

@@ -2,7 +2,7 @@
 // always tell a removed outcome from an order that was never made.
 // Method: a ledger with scripted seats and writers, whose chain time jumps.
 import { expect, test } from 'vitest';
-import { compareBytes, hex } from '../../../../protocol/bytes.ts';
+import { compareBytes, hex, textOf, utf8 } from '../../../../protocol/bytes.ts';
 import { hash, zeroDigest } from '../../../../protocol/crypto/hash.ts';
 import { isClosed } from '../../../../protocol/ledger/epochs/epoch-change.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
@@ -18,8 +18,8 @@ import {
 import {
   emptyMap,
   mapEntries,
-  mapKeysFrom,
   mapPath,
+  mapScan,
   mapSize,
   mapUpdate,
   type StateMap,
@@ -143,9 +143,32 @@ test.each([0, 1, 2, 40])('a map of %i keys is listed from any path', (size) => {
   const sorted = [...mapEntries(map)].map(({ key }) => key);
   const others = Array.from({ length: 40 }, (_, at) => hash('dev', 'path', at));
   for (const from of [zeroDigest, ...keys.map(mapPath), ...others])
-    expect([...mapKeysFrom(map, from)].map(hex)).toEqual(
-      sorted.filter((key) => compareBytes(mapPath(key), from) >= 0).map(hex),
-    );
+    for (const count of [1, 7, 41]) {
+      const visited: Uint8Array[] = [];
+      const last = mapScan(map, { from, count, tag: '', visit: (key) => visited.push(key) < 0 });
+      const due = sorted.filter((key) => compareBytes(mapPath(key), from) >= 0).slice(0, count);
+      expect(visited.map(hex)).toEqual(due.map(hex));
+      expect(last).toEqual(due.length < count ? null : mapPath(due.at(-1)!));
+    }
+});
+
+test('a scan counts every key, and visits only those that begin with its tag', () => {
+  const entries = [
+    ['a/1', ''],
+    ['a/2', ''],
+    ['b/1', ''],
+    ['a', '/3'],
+  ] as const;
+  const map = mapUpdate(
+    emptyMap,
+    entries.map(([key, value]) => ({ key: utf8(key), value: utf8(value) })),
+  );
+  const scan = { from: zeroDigest, count: entries.length, tag: 'a/' };
+  const visited: string[] = [];
+  const last = mapScan(map, { ...scan, visit: (key) => visited.push(textOf(key)) < 0 });
+  expect(visited.toSorted()).toEqual(['a/1', 'a/2']);
+  expect(last).toEqual(mapPath([...mapEntries(map)].at(-1)!.key));
+  expect(mapScan(map, { ...scan, visit: () => true })).toEqual(mapPath(utf8(visited[0]!)));
 });
 
 /** What a client relies on in Z76, for writers that come and go while time jumps. Returns the violations. */
