@@ -12,7 +12,7 @@ import {
   type TrieQuery,
   TrieView,
 } from '../../protocol/table/trie/view.ts';
-import { queryCountMax, viewOfWitness } from '../../protocol/table/trie/witness.ts';
+import { queryCountMax } from '../../protocol/table/trie/witness.ts';
 import { mapLimit } from '../base/async.ts';
 import {
   changesBetween,
@@ -28,12 +28,13 @@ import { driveTable, type TableBlobs, type TableSandbox } from '../program/local
 import { type Chunks, placeOfStub } from '../sandbox/trie/chunks.ts';
 import { VersionDraft } from '../validator/tables/trie/draft.ts';
 import {
+  allBuckets,
   bucketsIn,
   bucketsQuery,
   type TrieVersions,
   updateBuckets,
 } from '../validator/tables/trie/store/versions.ts';
-import { allBuckets, type FoundTrie, type StoredTries } from './stored-tries.ts';
+import type { FoundTrie, StoredTries } from './stored-tries.ts';
 
 /** A version is fetched in *sections*, each of which fits into one answer of a node. */
 const sectionGrain: TrieGrain = { rows: 2_048, bytes: 262_144, bits: 0 };
@@ -134,7 +135,7 @@ export class StoredReplica implements TrieFormatReplica {
     cid: Uint8Array,
   ): Promise<void> {
     const patch = patchCodec.decode(this.#blobs.get(cid)!);
-    const target = bucketsIn(viewOfWitness(root, patch.buckets)!);
+    const target = versions.outline(root, patch.buckets)!;
     const draft = new VersionDraft(versions, version, allBuckets);
     const changed = draft.takeFromLanes(target);
     const { writeCount } = versions.chunks;

@@ -4,7 +4,6 @@
  */
 import { sortLines } from '#job-host';
 import { utf8 } from '../../protocol/bytes.ts';
-import { bucketCount } from '../../protocol/table/holders.ts';
 import {
   InvalidRow,
   isKey,
@@ -19,7 +18,11 @@ import type { LineChunks } from '../client/feed/format-replica.ts';
 import { LostChunk } from '../sandbox/trie/chunks.ts';
 import { relocateVersion, VersionDraft } from '../validator/tables/trie/draft.ts';
 import { openTrieStore, type TrieStore } from '../validator/tables/trie/store/trie-store.ts';
-import type { StoredTrie, TrieVersions } from '../validator/tables/trie/store/versions.ts';
+import {
+  allBuckets,
+  type StoredTrie,
+  type TrieVersions,
+} from '../validator/tables/trie/store/versions.ts';
 import { TableError } from '../verifier/tables/error.ts';
 import { openTrieFolder, type TrieFolder } from './trie-folder.ts';
 
@@ -27,8 +30,6 @@ import { openTrieFolder, type TrieFolder } from './trie-folder.ts';
 const sortLimits = { runBytes: 2 * 1024 * 1024, batchBytes: 256 * 1024 };
 /** Enough for the longest value, and for a key in which every character is escaped. */
 const lineBytesMax = rowValueBytesMax + 8 * rowKeyBytesMax;
-
-export const allBuckets: readonly number[] = Array.from({ length: bucketCount }, (_, at) => at);
 
 export type FoundTrie = { readonly versions: TrieVersions; readonly version: StoredTrie };
 type SeparatorStore = { readonly versions: TrieVersions; flushed: { end: number; bytes: number } };
@@ -77,7 +78,7 @@ export class StoredTries {
   find(root: Uint8Array): FoundTrie | null {
     for (const { versions } of this.#bySeparator.values()) {
       const version = versions.get(root);
-      if (version?.buckets.every((stub) => versions.isIntact(stub))) return { versions, version };
+      if (version && versions.lacking(version).length === 0) return { versions, version };
     }
     return null;
   }

@@ -1,6 +1,6 @@
 /** Where a row is stored: its path selects one of 64 buckets, and each is held by the seats whose keys rank highest for it. */
 import { mark } from '../assert.ts';
-import { compareBytes, hex } from '../bytes.ts';
+import { byteText, compareBytes } from '../bytes.ts';
 import { type Digest, hash } from '../crypto/hash.ts';
 import { recent } from '../lru.ts';
 
@@ -31,7 +31,8 @@ export type HolderSeats = {
   readonly seatSet: Uint8Array;
 };
 
-const rankings = recent<readonly (readonly number[])[]>(8);
+/** For each seat set: all seats of each bucket in their order, and the first ones by their count. */
+const rankings = recent<Map<number, readonly (readonly number[])[]>>(8);
 
 /**
  * For each bucket, the indexes of the `count` seats that hold it. A new seat takes over its share of
@@ -43,14 +44,22 @@ export function holdersOf(
   count: number,
 ): readonly (readonly number[])[] {
   mark('Z21');
-  const ranking =
-    rankings.get(hex(seatSet)) ??
-    Array.from({ length: bucketCount }, (_, bucket) =>
-      seats
-        .map(({ publicKey }, seat) => ({ seat, rank: hash('table-holder', publicKey, bucket) }))
-        .sort((a, b) => compareBytes(b.rank, a.rank) || a.seat - b.seat)
-        .map(({ seat }) => seat),
+  const name = byteText(seatSet);
+  const known = rankings.get(name) ?? new Map([[Infinity, rankSeats(seats)]]);
+  rankings.set(name, known);
+  if (!known.has(count))
+    known.set(
+      count,
+      known.get(Infinity)!.map((all) => all.slice(0, count)),
     );
-  rankings.set(hex(seatSet), ranking);
-  return ranking.map((order) => order.slice(0, count));
+  return known.get(count)!;
+}
+
+function rankSeats(seats: HolderSeats['seats']): readonly (readonly number[])[] {
+  return Array.from({ length: bucketCount }, (_, bucket) =>
+    seats
+      .map(({ publicKey }, seat) => ({ seat, rank: hash('table-holder', publicKey, bucket) }))
+      .sort((a, b) => compareBytes(b.rank, a.rank) || a.seat - b.seat)
+      .map(({ seat }) => seat),
+  );
 }

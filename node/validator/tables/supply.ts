@@ -84,7 +84,8 @@ export function tableSupply(
     const rules = deps.rules();
     const holders = tableHolders(of, rules);
     // Buckets with the same holders share requests. This is common when there are few seats.
-    const sets = holders.map((seats) => seats.toSorted((a, b) => a - b).join());
+    const hasPrefix = wanted.some(({ prefix }) => prefix !== null);
+    const sets = hasPrefix ? holders.map((seats) => seats.toSorted((a, b) => a - b).join()) : [];
     const groups = Map.groupBy(wanted, ({ prefix }) =>
       prefix === null ? -1 : sets.indexOf(sets[bucketOf(of.table, prefix)]!),
     );

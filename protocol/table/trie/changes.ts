@@ -1,18 +1,13 @@
 /** Applies changed rows to a trie. The work depends only on their number and depth. */
 
+import { assert } from '../../assert.ts';
 import { isDue, mapPaced, type Paced, pause } from '../../pace.ts';
 import { digestBytes } from '../../params.ts';
+import { bucketBits } from '../holders.ts';
 import type { TableWork, UpdatedBuckets } from '../host.ts';
 import { TrieNode, trieOf } from './node.ts';
-import { bitAt, bucketIndexOf, sharedBits, sideOf } from './path.ts';
-import {
-  grains,
-  pathQuery,
-  type RowChange,
-  spanQuery,
-  type TrieQuery,
-  type TrieView,
-} from './view.ts';
+import { bitAt, bucketIndexOf, bucketPrefix, sharedBits, sideOf } from './path.ts';
+import { grains, pathQuery, type RowChange, type TrieQuery, type TrieView } from './view.ts';
 
 export type { RowChange };
 
@@ -110,6 +105,25 @@ export function changeQueries(changes: readonly RowChange[]): Paced<TrieQuery[]>
   return mapPaced(changes, ({ path }) => pathQuery(path, grains.whole));
 }
 
+/** Replaces one bucket of a trie that is open above its buckets. Other branches keep their digests. */
+export function withBucket(
+  top: TrieNode | null,
+  index: number,
+  next: TrieNode | null,
+): TrieNode | null {
+  if (top === null || (top.bits >= bucketBits && bucketIndexOf(top.prefix) === index)) return next;
+  const { prefix } = bucketPrefix(index);
+  const side = sideOf(prefix, top);
+  let [left, right] = side < 0 ? [next, top] : [top, next];
+  if (side === 0) {
+    assert(!top.isStub, 'the branches above the buckets are open');
+    ({ left, right } = top);
+    if (bitAt(prefix, top.bits) === 0) left = withBucket(left, index, next);
+    else right = withBucket(right, index, next);
+  }
+  return left === null || right === null ? (left ?? right) : TrieNode.branch(left, right);
+}
+
 /** Lets the host change the buckets that it stores. The caller applies the `rest` of the changes to `top`. */
 export function* applyByShortcuts(
   view: TrieView,
@@ -126,15 +140,13 @@ export function* applyByShortcuts(
     byBucket.get(bucket)!.push(change);
     if (isDue()) yield pause;
   }
-  const buckets: (TrieNode | null)[] = [];
-  for (const stub of view.pieces(spanQuery(grains.buckets)))
-    buckets[bucketIndexOf(stub.prefix)] = stub;
+  let { top } = view;
   let rest: RowChange[] = [];
   const stored = (yield { kind: 'update', view, changes: byBucket }) as UpdatedBuckets | undefined;
   for (const [bucket, own] of byBucket) {
     const updated = stored?.get(bucket);
     if (updated === undefined) rest = rest.concat(own);
-    else buckets[bucket] = updated;
+    else top = withBucket(top, bucket, updated);
   }
-  return { top: trieOf(buckets.filter((stub) => stub !== null)), rest };
+  return { top, rest };
 }

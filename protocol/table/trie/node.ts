@@ -204,7 +204,7 @@ export function nodeWork({ bytes }: TrieNode): number {
 
 /** Whether two subtrees have the same rows. */
 export function isSameTrie(a: TrieSummary | null, b: TrieSummary | null): boolean {
-  if (a === null || b === null) return a === b;
+  if (a === b || a === null || b === null) return a === b;
   const hasSameSize = a.rows === b.rows && a.bytes === b.bytes;
   return hasSameSize && a.bits === b.bits && a.prefix === b.prefix && a.digest === b.digest;
 }

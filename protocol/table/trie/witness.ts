@@ -147,6 +147,11 @@ export function witnessRowCount(bytes: Uint8Array): number {
   return lines?.reduce((count, byte) => count + Number(byte === lineFeed), 0) ?? 0;
 }
 
+/** The stubs of a witness. The caller must check them against a root. @throws InvalidRow */
+export function witnessStubs(bytes: Uint8Array): readonly TrieNode[] {
+  return stubsOf(tryDecode(witnessCodec, bytes)?.stubs ?? new Uint8Array());
+}
+
 /** Null if the witness is malformed. The caller must compare its root. */
 export function* readWitness(bytes: Uint8Array): Paced<TrieView | null> {
   const witness = tryDecode(witnessCodec, bytes);

@@ -30,10 +30,8 @@ export class VersionDraft {
   constructor(versions: TrieVersions, base: StoredTrie, due: readonly number[]) {
     this.#versions = versions;
     this.#base = base;
-    for (const bucket of due) {
-      assert(versions.has(base, bucket), 'a draft starts from intact buckets');
-      this.#buckets.set(bucket, base.buckets[bucket]!);
-    }
+    assert(versions.lacking(base, due).length === 0, 'a draft starts from intact buckets');
+    for (const bucket of due) this.#buckets.set(bucket, base.buckets[bucket]!);
   }
 
   /** `stub` is undefined if making it has needed a lost chunk. */
@@ -140,6 +138,7 @@ export class VersionDraft {
   /** Moves about this many of the oldest chunks, if there is much garbage. Returns how many it has written. */
   async relocate(countMax: number, signal: AbortSignal): Promise<number> {
     const below = this.#versions.relocationOffset(this.#buckets);
+    if (below === 0) return 0;
     let count = 0;
     while (count < countMax) {
       const movedCount = await this.#relocateInThreads(below, countMax - count, signal);
@@ -166,7 +165,7 @@ export class VersionDraft {
   *#relocateHere(offset: number, countMax: number): Paced<number> {
     const { chunks, kernel } = this.#versions;
     let count = 0;
-    for (const bucket of offset > 0 ? [...this.#buckets.keys()] : [])
+    for (const bucket of [...this.#buckets.keys()])
       while (count < countMax) {
         const stub = this.#buckets.get(bucket);
         if (!stub) break;
@@ -191,12 +190,13 @@ export class VersionDraft {
 
   /** The target's buckets, with places for those that have come out the same here. */
   matching(target: Buckets): Buckets {
-    return target.map((stub, bucket) => {
-      const own = this.#buckets.get(bucket);
-      // A reader may have found a lost chunk meanwhile, which the new version shares.
-      const isSound = own !== undefined && this.#versions.has(this.#base, bucket);
-      return isSound && isSameTrie(own, stub) ? own : stub;
-    });
+    const buckets = [...target];
+    // A reader may have found a lost chunk meanwhile, which the new version shares.
+    for (const bucket of this.#versions.held(this.#base, [...this.#buckets.keys()])) {
+      const own = this.#buckets.get(bucket)!;
+      if (isSameTrie(own, target[bucket]!)) buckets[bucket] = own;
+    }
+    return buckets;
   }
 }
 
@@ -213,8 +213,7 @@ export function relocateVersion(
   return versions.pinned(async (): Promise<boolean> => {
     const version = versions.get(root);
     if (version === null) return false;
-    const held = [...version.buckets.keys()].filter((bucket) => versions.has(version, bucket));
-    const draft = new VersionDraft(versions, version, held);
+    const draft = new VersionDraft(versions, version, versions.held(version));
     const countMax = 2 * versions.changedChunkCount + countMin;
     versions.changedChunkCount = 0;
     if ((await draft.relocate(countMax, signal)) === 0) return false;

@@ -15,12 +15,11 @@ import {
   type TablePatch,
 } from '../../../../protocol/table/trie/patch.ts';
 import { bucketIndexOf } from '../../../../protocol/table/trie/path.ts';
-import { viewOfWitness } from '../../../../protocol/table/trie/witness.ts';
 import { turns } from '../../../base/async.ts';
 import { askedPageCountMax } from '../page-store/requests.ts';
 import type { FetchTimeouts, HeldTable, TableSupply } from '../supply.ts';
 import { relocateVersion, VersionDraft } from './draft.ts';
-import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
+import type { TrieVersions } from './store/versions.ts';
 
 /** A node that is further behind copies its buckets instead: in versions, and in multiples of the table. */
 const lagMax = { versions: 2_048, tables: 4, rows: 100_000 };
@@ -74,14 +73,12 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
   /** The patches since the last version in which this node had each bucket, newest first. */
   const stepsTo = async (of: Following, target: TableOutcomeSize, isThorough: boolean) => {
     const { versions } = of;
-    const lacksIn = (root: Uint8Array) => (bucket: number) =>
-      !versions.has(versions.get(root), bucket);
     const canFollow = (bucket: number): boolean => {
       const copy = versions.copies[bucket]!;
       return isThorough || (copy !== null && versions.isIntact(copy) && !stranded.has(copy));
     };
     const steps: PatchStep[] = [];
-    let lacking = of.wanted.filter(lacksIn(target.root));
+    let lacking = versions.lacking(versions.get(target.root), of.wanted);
     let rowsLeft = lagMax.tables * target.rows + lagMax.rows;
     for (let root = target.root, cid = patchOf(target); lacking.length > 0 && cid; ) {
       if (!isThorough && (steps.length === lagMax.versions || rowsLeft < 0)) break;
@@ -92,7 +89,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
       root = patch.base;
       cid = patch.previous;
       // The first patch is always fetched, because it has the buckets that are not kept.
-      lacking = lacking.filter(canFollow).filter(lacksIn(root));
+      lacking = versions.lacking(versions.get(root), lacking).filter(canFollow);
     }
     for (const bucket of steps.length > 0 ? lacking : [])
       if (versions.copies[bucket]) stranded.add(versions.copies[bucket]);
@@ -102,13 +99,11 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
   /** Returns false if a list is unavailable. */
   const apply = async (of: Following, step: PatchStep, isTarget: boolean): Promise<boolean> => {
     const { versions } = of;
-    const outline = viewOfWitness(step.root, step.buckets);
-    if (outline?.separator !== versions.separator || outline.gaps([bucketsQuery]).length > 0)
-      return false;
-    const target = bucketsIn(outline);
+    const target = versions.outline(step.root, step.buckets);
+    if (target === null) return false;
     const base = versions.get(step.base);
     const known = versions.get(step.root);
-    const due = of.wanted.filter((one) => versions.has(base, one) && !versions.has(known, one));
+    const due = versions.held(base, versions.lacking(known, of.wanted));
     if (due.length === 0) {
       if (isTarget && known === null) versions.put(step.root, target);
       return true;
@@ -149,8 +144,7 @@ export function trieFollower(supply: TableSupply, failed: (reason: unknown) => v
 
   return {
     reach: async (of, target, isThorough = false) => {
-      const version = of.versions.get(target.root);
-      if (of.wanted.every((bucket) => of.versions.has(version, bucket))) return;
+      if (of.versions.lacking(of.versions.get(target.root), of.wanted).length === 0) return;
       const name = `${hex(of.table)} ${hex(target.root)} ${isThorough} ${of.wanted}`;
       if (!reaching.has(name))
         reaching.set(

@@ -17,12 +17,11 @@ import { tableHolders } from '../../../../protocol/ledger/tables/storing.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
 import type { TableOutcomeSize } from '../../../../protocol/table/encoding/rounds.ts';
-import { bucketCount } from '../../../../protocol/table/holders.ts';
 import { trieRoot } from '../../../../protocol/table/trie/node.ts';
 import { type TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import { answerBytes, pacedWitness } from '../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../base/async.ts';
-import { isReplicated, type ShareDeps, stateOf, storingOf } from '../keeping.ts';
+import { headIn, isReplicated, type ShareDeps, stateOf, storingOf } from '../keeping.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
 import type { FetchTimeouts } from '../supply.ts';
 import { copyBucket } from './copy.ts';
@@ -30,11 +29,10 @@ import { type Following, type TrieFollower, trieFollower } from './follower.ts';
 import { holdersOfIndex, type TrieReader, type TrieSource } from './reader.ts';
 import type { TrieAnswers } from './requests.ts';
 import type { TrieStore } from './store/trie-store.ts';
-import { bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
+import { allBuckets, bucketsIn, bucketsQuery, type TrieVersions } from './store/versions.ts';
 
 /** Milliseconds that one attempt keeps asking peers that do not have something. */
 const fetchTimeoutMs = 1_000;
-const allBuckets = Array.from({ length: bucketCount }, (_, bucket) => bucket);
 
 export type TrieKeeperDeps = ShareDeps & {
   readonly store: TrieStore;
@@ -93,10 +91,9 @@ function keptBuckets(deps: TrieKeeperDeps) {
     return versions;
   };
 
-  const ownBuckets = (table: Uint8Array): readonly number[] => {
-    const { rules } = final();
-    const seat = seatIndex(rules.seats, keys);
-    return holdersOfIndex({ ...headOf(table), table }, rules).flatMap((seats, bucket) =>
+  const ownBuckets = (table: Uint8Array, view = final()): readonly number[] => {
+    const seat = seatIndex(view.rules.seats, keys);
+    return holdersOfIndex({ ...headIn(view, table), table }, view.rules).flatMap((seats, bucket) =>
       seat !== null && seats.includes(seat) ? bucket : [],
     );
   };
@@ -116,7 +113,8 @@ function keptBuckets(deps: TrieKeeperDeps) {
     const versions = await versionsOf(table);
     const own = share(table);
     versions.keep(own);
-    const wanted = allBuckets.filter((one) => versions.copies[one] !== null || own.includes(one));
+    const isWanted = (one: number): boolean => versions.copies[one] !== null || own.includes(one);
+    const wanted = own === allBuckets ? own : allBuckets.filter(isWanted);
     const limits = { signal, fetchTimeoutMs, waitsForPeers: true };
     return { table, adversary: headOf(table).adversary, versions, wanted, ...limits };
   };
@@ -127,7 +125,7 @@ type KeeperContext = TrieKeeperDeps &
   ReturnType<typeof keptBuckets> & { readonly follower: TrieFollower };
 
 function lacking({ versions, wanted }: Following, root: Uint8Array): readonly number[] {
-  return wanted.filter((bucket) => !versions.has(versions.get(root), bucket));
+  return versions.lacking(versions.get(root), wanted);
 }
 
 /** Returns false if some bucket is unavailable. */
@@ -189,7 +187,7 @@ async function hold(
 ): Promise<boolean> {
   const { store, follower, final, headOf, ownBuckets, following, reached } = context;
   const head = headOf(table);
-  const own = ownBuckets(table);
+  const view = final();
   const of = await following(table);
   const { versions } = of;
   if (of.wanted.length === 0) return true;
@@ -212,7 +210,10 @@ async function hold(
     });
   }
   if (lacking(of, size.root).length > 0) copier.add(hex(table));
-  if (version === null || !own.every((bucket) => versions.has(version, bucket))) return false;
+  const missing = versions.lacking(version);
+  const lacksOwn =
+    missing.length > 0 && ownBuckets(table, view).some((one) => missing.includes(one));
+  if (version === null || lacksOwn) return false;
   // The deposit is based on the size in the state, which a compromised gather could falsify.
   const { rows = 0, bytes = 0 } = version.top ?? {};
   return isHead || (rows === size.rows && bytes === size.bytes);

@@ -6,14 +6,18 @@
  */
 import { assert, present } from '../../../../../protocol/assert.ts';
 import { byteText, sameBytes } from '../../../../../protocol/bytes.ts';
+import { unlessThrown } from '../../../../../protocol/errors.ts';
 import { recent } from '../../../../../protocol/lru.ts';
 import type { Paced } from '../../../../../protocol/pace.ts';
-import { bucketCount } from '../../../../../protocol/table/holders.ts';
+import { bucketBits, bucketCount } from '../../../../../protocol/table/holders.ts';
 import type { UpdatedBuckets, UpdateRequest } from '../../../../../protocol/table/host.ts';
 import { encodeLines } from '../../../../../protocol/table/lines.ts';
+import { InvalidRow } from '../../../../../protocol/table/row.ts';
+import { withBucket } from '../../../../../protocol/table/trie/changes.ts';
 import { isSameTrie, TrieNode, trieOf, trieRoot } from '../../../../../protocol/table/trie/node.ts';
 import { bucketIndexOf, spanOf } from '../../../../../protocol/table/trie/path.ts';
 import { grains, select, spanQuery, TrieView } from '../../../../../protocol/table/trie/view.ts';
+import { witnessStubs } from '../../../../../protocol/table/trie/witness.ts';
 import { isSliceOver, nextSlice, runInSlices, turns } from '../../../../base/async.ts';
 import type { VersionFiles } from '../../../../base/interfaces.ts';
 import {
@@ -44,7 +48,18 @@ export type StoredTrie = {
   readonly root: Uint8Array;
   readonly buckets: Buckets;
   readonly top: TrieNode | null;
+  /** The lowest offset of all its chunks; -1 if some bucket has no place. */
+  readonly oldest: number;
 };
+
+function storedTrie(root: Uint8Array, buckets: Buckets, top: TrieNode | null): StoredTrie {
+  let oldest = Infinity;
+  for (const stub of buckets)
+    if (stub !== null) oldest = Math.min(oldest, placeOfStub(stub)?.oldest ?? -1);
+  return { root, buckets, top, oldest };
+}
+
+export const allBuckets: readonly number[] = Array.from({ length: bucketCount }, (_, at) => at);
 
 export function bucketsOf(pieces: readonly TrieNode[]): Buckets {
   const buckets = new Array<TrieNode | null>(bucketCount).fill(null);
@@ -100,6 +115,8 @@ export class TrieVersions {
   readonly #segmentBytesMin: number;
   readonly #damaged: () => void;
   readonly #empty: StoredTrie;
+  /** The version that was stored last. The next one shares its unchanged branches, and their digests. */
+  #last: StoredTrie;
   #index = new Map<string, Extent>();
   #decoded = recent<StoredTrie>(decodedCountMax);
   /** For each bucket, the offset below which its copies do not count; infinite if it is released. */
@@ -132,7 +149,8 @@ export class TrieVersions {
     });
     this.#segmentBytesMin = segments.segmentBytes;
     this.#damaged = damaged;
-    this.#empty = { root: trieRoot(separator, null), buckets: bucketsOf([]), top: null };
+    this.#empty = storedTrie(trieRoot(separator, null), bucketsOf([]), null);
+    this.#last = this.#empty;
     for (const entry of entries) this.#noteEntry(entry);
     const last = entries.slice(-bucketCount).findLast((one) => this.#read(one.root, one) !== null);
     if (last === undefined) return;
@@ -147,11 +165,6 @@ export class TrieVersions {
     if (this.#index.size > indexedCountMax) this.#index.delete(this.#index.keys().next().value!);
   }
 
-  #noteCopies(buckets: Buckets): void {
-    for (const [bucket, stub] of buckets.entries())
-      if (stub !== null && this.isIntact(stub)) this.copies[bucket] = stub;
-  }
-
   /** The chunk has the version's buckets, and then the copies of those that it lacks. Its text is their number. */
   #read(root: Uint8Array, extent: Extent): (StoredTrie & { readonly copies: Buckets }) | null {
     const chunk = unlessLost(() => this.chunks.read(extent));
@@ -160,7 +173,7 @@ export class TrieVersions {
     const top = trieOf(own);
     // The table may have been deleted, and created again with another separator.
     if (!sameBytes(trieRoot(this.separator, top), root)) return null;
-    return { root, top, buckets: bucketsOf(own), copies: bucketsOf(chunk.stubs) };
+    return { ...storedTrie(root, bucketsOf(own), top), copies: bucketsOf(chunk.stubs) };
   }
 
   get(root: Uint8Array): StoredTrie | null {
@@ -190,6 +203,7 @@ export class TrieVersions {
     this.#idleRoots = roots;
     this.#index = new Map([...this.#index].filter(([name]) => roots.has(name)));
     this.#decoded = recent(decodedCountMax);
+    this.#last = this.#empty;
   }
 
   #reloadIndex(): void {
@@ -208,6 +222,22 @@ export class TrieVersions {
     return version !== null && this.isIntact(version.buckets[bucket]!);
   }
 
+  /** Those of some buckets that a version has here. */
+  held(version: StoredTrie | null, among = allBuckets): readonly number[] {
+    if (version === null) return [];
+    return this.#isWhole(version) ? among : among.filter((bucket) => this.has(version, bucket));
+  }
+
+  lacking(version: StoredTrie | null, among = allBuckets): readonly number[] {
+    if (version === null) return among;
+    return this.#isWhole(version) ? [] : among.filter((bucket) => !this.has(version, bucket));
+  }
+
+  /** If this is true, every bucket is intact. */
+  #isWhole({ oldest }: StoredTrie): boolean {
+    return oldest >= Math.max(this.segments.start, ...this.#trustedFrom);
+  }
+
   isIntact(stub: TrieNode | null): boolean {
     if (stub === null) return true;
     const place = placeOfStub(stub);
@@ -215,39 +245,60 @@ export class TrieVersions {
     return place.offset >= this.#trustedFrom[bucketIndexOf(stub.prefix)]!;
   }
 
+  /** The buckets that a patch lists, without places. Null unless they have the root. */
+  outline(root: Uint8Array, witness: Uint8Array): Buckets | null {
+    return unlessThrown(InvalidRow, () => {
+      const buckets = bucketsOf(witnessStubs(witness));
+      let { top } = this.#last;
+      for (const [bucket, stub] of buckets.entries()) {
+        if (stub !== null && stub.bits < bucketBits) return null;
+        if (!isSameTrie(stub, this.#last.buckets[bucket]!)) top = withBucket(top, bucket, stub);
+      }
+      return sameBytes(trieRoot(this.separator, top), root) ? buckets : null;
+    });
+  }
+
   /** Stores a version. A bucket without a place gets an intact copy with the same rows, if there is one. */
   put(root: Uint8Array, given: Buckets): StoredTrie {
-    const isInPlace = given.every((stub, at) => stub === null || bucketIndexOf(stub.prefix) === at);
-    assert(given.length === bucketCount && isInPlace, 'a version has each bucket at its index');
+    assert(given.length === bucketCount, 'a version has all buckets');
     const before = this.get(root)?.buckets;
-    const buckets = given.map((stub, bucket) => {
+    const last = this.#last;
+    const isLastWhole = this.#isWhole(last);
+    const buckets = [...given];
+    let { top } = last;
+    for (const [bucket, stub] of given.entries()) {
+      if (isLastWhole && stub === last.buckets[bucket]) continue;
+      const isInPlace = stub === null || bucketIndexOf(stub.prefix) === bucket;
+      assert(isInPlace, 'a version has each bucket at its index');
       const candidates = [stub, this.copies[bucket]!, before?.[bucket] ?? null];
       const intact = candidates.find((one) => isSameTrie(one, stub) && this.isIntact(one));
-      return stub && (intact ?? TrieNode.stub(stub));
-    });
-    const own = buckets.filter(isStub);
-    const top = trieOf(own);
-    assert(
-      sameBytes(trieRoot(this.separator, top), root),
-      'the buckets of a version have its root',
-    );
+      buckets[bucket] = stub && (intact ?? TrieNode.stub(stub));
+      if (buckets[bucket] !== last.buckets[bucket]) top = withBucket(top, bucket, buckets[bucket]);
+    }
+    const hasRoot = sameBytes(trieRoot(this.separator, top), root);
+    assert(hasRoot, 'the buckets of a version have its root');
     if (top === null) return this.#empty;
-    this.#noteCopies(given);
-    const others = this.copies.filter((_, bucket) => buckets[bucket]?.place === null);
-    const stubs = [...own, ...others.filter(isStub)];
+    const own: TrieNode[] = [];
+    const others: TrieNode[] = [];
+    for (const [bucket, stub] of buckets.entries()) {
+      if (stub === null) continue;
+      own.push(stub);
+      if (stub === given[bucket]) this.copies[bucket] = stub;
+      else if (stub.place === null && this.copies[bucket]) others.push(this.copies[bucket]);
+    }
+    const stubs = [...own, ...others];
     const entry = { root, ...this.chunks.write({ stubs, text: `${own.length}` }) };
     this.#noteEntry(entry);
     this.#unflushed.push(entry);
     this.#unusedSinceMs = null;
-    const version = { root, buckets, top };
-    this.#decoded.set(byteText(root), version);
-    return version;
+    this.#last = storedTrie(root, buckets, top);
+    this.#decoded.set(byteText(root), this.#last);
+    return this.#last;
   }
 
   /** Makes a version the latest, even if its root was stored long ago. */
-  renew({ buckets }: StoredTrie): void {
-    this.#noteCopies(buckets);
-    for (const [bucket, stub] of buckets.entries()) if (stub === null) this.copies[bucket] = null;
+  renew(version: StoredTrie): void {
+    for (const bucket of this.held(version)) this.copies[bucket] = version.buckets[bucket]!;
   }
 
   /** Stops keeping buckets until `keep`, whatever running work still stores. */
@@ -266,7 +317,7 @@ export class TrieVersions {
 
   /** Keeps the present copies, and all chunks that some work writes, until it has ended. */
   async pinned<T>(work: () => Promise<T>): Promise<T> {
-    const pin = { offset: Math.min(...this.#offsetsOf(this.copies)) };
+    const pin = { offset: this.#oldestOf(this.copies) };
     this.#pins.add(pin);
     try {
       return await work();
@@ -299,10 +350,14 @@ export class TrieVersions {
   }
 
   filesOf(root: Uint8Array): VersionFiles | null {
-    const stubs = this.get(root)?.buckets.filter(isStub);
-    if (!stubs?.every((stub) => this.isIntact(stub))) return null;
-    const segments = this.segments.filesFrom(Math.min(...this.#offsetsOf(stubs)));
-    return { filesId: this.#filesId, segments, buckets: encodeStubs(stubs) };
+    const version = this.get(root);
+    if (version === null || this.lacking(version).length > 0) return null;
+    const segments = this.segments.filesFrom(version.oldest);
+    return {
+      filesId: this.#filesId,
+      segments,
+      buckets: encodeStubs(version.buckets.filter(isStub)),
+    };
   }
 
   #open({ root, buckets }: StoredTrie, stub: TrieNode): TrieNode | null {
@@ -370,9 +425,12 @@ export class TrieVersions {
 
   /** The offset below which chunks should be relocated; 0 if there is little garbage. */
   relocationOffset(changed: ReadonlyMap<number, TrieNode | null>): number {
-    const latest = this.copies.map((copy, at) => (changed.has(at) ? changed.get(at)! : copy));
-    const total = latest.reduce((sum, stub) => sum + ((stub && placeOfStub(stub)?.total) ?? 0), 0);
-    const oldest = Math.min(...this.#offsetsOf([...changed.values()]));
+    let total = 0;
+    for (const [bucket, copy] of this.copies.entries()) {
+      const stub = changed.has(bucket) ? changed.get(bucket) : copy;
+      if (stub) total += placeOfStub(stub)?.total ?? 0;
+    }
+    const oldest = this.#oldestOf(changed.values());
     const { segments } = this;
     segments.segmentBytes = Math.max(this.#segmentBytesMin, total / segmentCount);
     const spread = segments.end - oldest;
@@ -380,17 +438,22 @@ export class TrieVersions {
     return spread > spreadMax * total + 2 * segments.segmentBytes ? oldest + spread / 4 : 0;
   }
 
-  /** The end of the segments, and the lowest offset of each stub that has not lost its oldest segment. */
-  #offsetsOf(stubs: Buckets): readonly number[] {
-    const offsets = stubs.flatMap((stub) => (stub && placeOfStub(stub)?.oldest) ?? []);
-    return [this.segments.end, ...offsets.filter((one) => one >= this.segments.start)];
+  /** The lowest offset of the stubs that have not lost their oldest segment, or else the end. */
+  #oldestOf(stubs: Iterable<TrieNode | null>): number {
+    const { start } = this.segments;
+    let lowest = this.segments.end;
+    for (const stub of stubs) {
+      const oldest = (stub && placeOfStub(stub)?.oldest) ?? -1;
+      if (oldest >= start) lowest = Math.min(lowest, oldest);
+    }
+    return lowest;
   }
 
   #neededOffset(): number {
     const stubs = this.needed.flatMap((root) => this.get(root)?.buckets ?? []);
     const extents = this.needed.flatMap((root) => this.#index.get(byteText(root)) ?? []);
     return Math.min(
-      ...this.#offsetsOf([...this.copies, ...stubs.filter((stub) => this.isIntact(stub))]),
+      this.#oldestOf([...this.copies, ...stubs.filter((stub) => this.isIntact(stub))]),
       ...[...extents, ...this.#pins].map(({ offset }) => offset),
     );
   }
