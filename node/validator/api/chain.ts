@@ -1,9 +1,15 @@
 /** The API routes for the chain: genesis, trust file, headers, blocks, and entries of the state. */
 
+import { transactionId } from '../../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import { type BlockItem, blockItemCodec, type ItemOf } from '../../../protocol/ledger/block.ts';
+import {
+  type BlockItem,
+  blockItemCodec,
+  type ItemOf,
+  transactionsIn,
+} from '../../../protocol/ledger/block.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
 import { mapGet } from '../../../protocol/merkle/map.ts';
@@ -19,7 +25,6 @@ import {
 } from '../../api-schema/schemas.ts';
 import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
 import { HistoryError } from '../storage/chain/history-limit.ts';
-import { transactionsIn } from '../storage/chain/transaction-index.ts';
 import { actionView } from './action-view.ts';
 import { places } from './body.ts';
 import type { ApiDeps } from './dependencies.ts';
@@ -77,7 +82,11 @@ function blockRoutes({ node }: ApiDeps): readonly Route[] {
     ),
     route(routes.blockTransactions, ({ params, query: { id, cursor = '0', limit } }) =>
       lists(async () => {
-        const all = transactionsIn((await finalBlock(node, params.block)).block.items);
+        const { items } = (await finalBlock(node, params.block)).block;
+        const all = transactionsIn(items).map((one) => ({
+          ...one,
+          id: transactionId(one.transaction),
+        }));
         const hasId = (one: (typeof all)[number]): boolean =>
           hex(one.id) === id ||
           one.transaction.actions.some((action) => actionView(action).decision === id);

@@ -1,6 +1,7 @@
 /** The checksums on values of the store. */
 import { crc32 } from 'node:zlib';
 import { utf8 } from '../../../protocol/bytes.ts';
+import { writeUint32 } from '../../../protocol/crypto/hash.ts';
 
 // LevelDB has its own checksums, but our binding cannot verify them on reads.
 
@@ -41,7 +42,7 @@ export function sealWith(endMark: Uint8Array): Seal {
     close: (key, value) => {
       const sealed = new Uint8Array(value.length + trailerBytes);
       sealed.set(value);
-      new DataView(sealed.buffer).setUint32(value.length, crc32(value, crc32(key)));
+      writeUint32(sealed, value.length, crc32(value, crc32(key)));
       sealed.set(endMark, value.length + checksumBytes);
       return sealed;
     },

@@ -185,7 +185,7 @@ function store(database: Database, directory: string, found: OpenedStore): Store
 }
 
 type QueuedBatch = {
-  readonly changes: readonly StoreChange[];
+  readonly operations: readonly ReturnType<typeof operation>[];
   readonly durable: boolean;
   readonly done: () => void;
   readonly failed: (error: unknown) => void;
@@ -207,18 +207,17 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
       const group = waiting;
       waiting = [];
       number += 1;
-      const operations = [
-        ...group.flatMap(({ changes }) => changes.map((change) => operation(change, seal))),
-        ...numbering(number, seal),
-      ];
+      const operations = [...group.flatMap((one) => one.operations), ...numbering(number, seal)];
       try {
         if (broken !== null) throw broken;
         // The array form of `batch` copies its options into each operation, which is slower.
         const batch = database.batch();
-        for (const one of operations)
-          if (one.type === 'put') batch.put(one.key, one.value);
-          else batch.del(one.key);
-        const sizes = operations.map((one) => one.key.length + (one.value?.length ?? 0));
+        const sizes: number[] = [];
+        for (const { key, value } of operations) {
+          if (value === null) batch.del(key);
+          else batch.put(key, value);
+          sizes.push(key.length + (value?.length ?? 0));
+        }
         const isDurable = compactions > 0 || group.some(({ durable }) => durable);
         await batch.write({ sync: isDurable || mayEndLog(database, writeBufferSize, sizes) });
         if (isDurable) flushed = number;
@@ -236,13 +235,9 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
         failed(broken);
         return;
       }
-      // Copies, because the caller may reuse its buffers.
-      const copies = changes.map((change) => ({
-        ...change,
-        key: change.key.slice(),
-        value: change.value?.slice() ?? null,
-      }));
-      waiting.push({ changes: copies, durable, done, failed });
+      // An operation has copies of the bytes, so the caller may reuse its buffers.
+      const operations = changes.map((change) => operation(change, seal));
+      waiting.push({ operations, durable, done, failed });
       running ??= run();
     });
   /** Returns the number of the last durable batch; 0 if there was none. */
@@ -265,9 +260,7 @@ function writer(database: Database, directory: string, { batches, seal }: Opened
 
 function operation({ bucket, key, value }: StoreChange, seal: Seal) {
   const full = fullKey(bucket, key);
-  return value === null
-    ? ({ type: 'del', key: full } as const)
-    : ({ type: 'put', key: full, value: seal.close(full, value) } as const);
+  return { key: full, value: value && seal.close(full, value) };
 }
 
 /** How many batch numbers are kept. */
@@ -303,7 +296,10 @@ async function lastBatch(database: Database, directory: string): Promise<number>
 }
 
 function fullKey(bucket: Bucket, key: Uint8Array): Uint8Array {
-  return concatBytes(Uint8Array.of(buckets[bucket]), key);
+  const full = new Uint8Array(1 + key.length);
+  full[0] = buckets[bucket];
+  full.set(key, 1);
+  return full;
 }
 
 /** No bucket has this number. */

@@ -1,9 +1,8 @@
 /** Finds a transaction by its id, among the blocks that this node has applied. Also completes ids from their first digits. */
-import { type Transaction, transactionId } from '../../../../protocol/account/transaction.ts';
+import { transactionId } from '../../../../protocol/account/transaction.ts';
 import { concatBytes, type Hex, hex, joinBytes, unhex } from '../../../../protocol/bytes.ts';
-import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { uint64 } from '../../../../protocol/crypto/hash.ts';
-import { blockItemCodec } from '../../../../protocol/ledger/block.ts';
+import { transactionsIn } from '../../../../protocol/ledger/block.ts';
 import { type Charge, chargeCodec } from '../../../../protocol/ledger/state.ts';
 import { digestBytes } from '../../../../protocol/params.ts';
 import type { SealedBlock } from '../../../../protocol/replica/wire.ts';
@@ -23,23 +22,12 @@ const change = (key: Uint8Array, value: Uint8Array | null): StoreChange => ({
   value,
 });
 
-export function transactionsIn(
-  items: readonly Uint8Array[],
-): readonly { readonly id: Uint8Array; readonly transaction: Transaction }[] {
-  return items.flatMap((encoded) => {
-    const item = tryDecode(blockItemCodec, encoded);
-    if (item?.kind !== 'transaction') return [];
-    const { transaction } = item.signed;
-    return [{ id: transactionId(transaction), transaction }];
-  });
-}
-
 export function transactionChanges(
   blocks: readonly SealedBlock[],
   charges: ReadonlyMap<Hex, Charge> | undefined,
 ): readonly StoreChange[] {
   return blocks.flatMap(({ header: { height }, items }) => {
-    const ids = transactionsIn(items).map(({ id }) => id);
+    const ids = transactionsIn(items).map(({ transaction }) => transactionId(transaction));
     const entries = ids.map((id) => {
       const charge = charges?.get(hex(id));
       return change(

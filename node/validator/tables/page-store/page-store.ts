@@ -184,8 +184,9 @@ export async function openPageStore(
           else if (!lease.isHeld || lease.leftEpoch !== null)
             changed.push({ ...lease, isHeld: true, leftEpoch: null });
         }
-        await files.flush();
-        await leases.write(changed, true);
+        // Either may reach the disk first, because a start removes the leases of torn pages.
+        const flushes = [files.flush(), leases.write(changed, true)];
+        await Promise.allSettled(flushes).then(() => Promise.all(flushes));
         // A seat votes for a group after this call, and its tries are in this directory too.
         checkFlushes(options.directory);
         return isWhole;
