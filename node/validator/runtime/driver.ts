@@ -163,10 +163,11 @@ function processorMs(): number {
 /** Load is the minimum over this many blocks, so one slow block, as after startup, is ignored. */
 const loadBlockCount = 3;
 
-/** Accumulates step time. When blocks become final, returns the recent time per block. */
+/** Accumulates step time. When blocks become final, returns the recent time per block if it has changed. */
 function blockLoad(): (ms: number, effects: readonly Effect[]) => number | null {
   const recentMs = new Array<number>(loadBlockCount).fill(0);
   let spentMs = 0;
+  let reportedMs: number | null = null;
   return (ms, effects) => {
     spentMs += ms;
     const final = effects.find((effect) => effect.kind === 'finalize');
@@ -174,7 +175,10 @@ function blockLoad(): (ms: number, effects: readonly Effect[]) => number | null 
     recentMs.shift();
     recentMs.push(spentMs / final.blocks.length);
     spentMs = 0;
-    return Math.floor(Math.min(...recentMs));
+    const blockMs = Math.floor(Math.min(...recentMs));
+    if (blockMs === reportedMs) return null;
+    reportedMs = blockMs;
+    return blockMs;
   };
 }
 

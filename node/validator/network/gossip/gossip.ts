@@ -168,6 +168,9 @@ export type Gossip = {
   readonly stop: () => void;
 };
 
+/** A message of a valid size. Its key depends on its topic and its payload, but not on its tick. */
+type Received = { readonly topic: Topic; readonly payload: Uint8Array; readonly key: string };
+
 /**
  * Subscribes to all topics of a started host, and validates messages for the library.
  *
@@ -184,21 +187,21 @@ export function startGossip(
 ): Gossip {
   // Passes the payload from the validator to the listener below, so that it is copied and validated
   // once.
-  const accepted = new WeakMap<Message, Uint8Array>();
+  const accepted = new WeakMap<Message, Received>();
   const inside = internalsOf(pubsub);
   const direct = directTopic(names);
   const replays = replayLimit(budgets.isPreferred);
   const judge = judgeOf(handlers, log, banPeer);
   const listen = ({ detail }: CustomEvent<GossipsubMessage>): void => {
-    const topic = names.topicOf(detail.msg.topic);
-    const payload = accepted.get(detail.msg);
-    if (topic === null || payload === undefined) return;
+    const received = accepted.get(detail.msg);
+    if (received === undefined) return;
+    const { topic, payload, key } = received;
     // The library relays the message right after this listener returns, so our own processing comes
     // later.
     const sentMs = sentAt(detail.msg.data);
     const from = detail.propagationSource.toString();
     budgets.accepted();
-    replays.count(from, detail.msg.topic, payload);
+    replays.count(from, key);
     queueMicrotask(() => handlers.heard(topic, payload, from, sentMs));
   };
   repairGossip(inside);
@@ -212,10 +215,9 @@ export function startGossip(
   for (const topic of topics) {
     pubsub.topicValidators.set(names.topic(topic), (peer: PeerId, message: Message) => {
       const payload = unwrapMessage(message.data);
-      const result = judge(topic, payload, peer.toString());
-      if (payload !== null && result === TopicValidatorResult.Accept) {
-        accepted.set(message, payload);
-      }
+      const received = payload && { topic, payload, key: messageKey(message.topic, payload) };
+      const result = judge(topic, received, peer.toString());
+      if (result === TopicValidatorResult.Accept) accepted.set(message, received!);
       return result;
     });
     pubsub.subscribe(names.topic(topic));
@@ -286,7 +288,7 @@ function directFrameReceiver(
 type ReplayLimit = {
   readonly isExceeded: GossipChecks['isExcessReplay'];
   /** Call it for each accepted message. */
-  readonly count: (peer: string, topic: string, payload: Uint8Array) => void;
+  readonly count: (peer: string, key: string) => void;
 };
 
 /**
@@ -301,8 +303,7 @@ function replayLimit(isPreferred: PeerBudgets['isPreferred']): ReplayLimit {
       allowance.left() < 1 &&
       !isPreferred(peer) &&
       known.get(messageKey(topic, data.subarray(tickBytes))) === true,
-    count: (peer, topic, payload) => {
-      const key = messageKey(topic, payload);
+    count: (peer, key) => {
       if (known.get(key) && !isPreferred(peer)) allowance.spend(1);
       known.set(key, true);
     },
@@ -314,13 +315,12 @@ function judgeOf(
   { judge }: Pick<NetworkHandlers, 'judge'>,
   log: NetworkLog,
   banPeer: (peer: string) => void,
-): (topic: Topic, payload: Uint8Array | null, peer: string) => TopicValidatorResult {
+): (topic: Topic, received: Received | null, peer: string) => TopicValidatorResult {
   const repeats = repeatWindow();
   const countInvalid = invalidMessageCounter(banPeer);
-  const verdictOf = (topic: Topic, payload: Uint8Array | null, peer: string): Verdict | null => {
-    if (payload === null) return reject('NETWORK_MESSAGE_SIZE');
+  const verdictOf = ({ topic, payload, key }: Received, peer: string): Verdict | null => {
     // A monotonic clock, so that changes of the system time do not affect the hold.
-    if (repeats.isRepeat(topic, payload, performance.now())) {
+    if (repeats.isRepeat(key, performance.now())) {
       mark('W8');
       return null;
     }
@@ -335,8 +335,8 @@ function judgeOf(
       return null;
     }
   };
-  return (topic, payload, peer) => {
-    const verdict = verdictOf(topic, payload, peer);
+  return (topic, received, peer) => {
+    const verdict = received === null ? reject('NETWORK_MESSAGE_SIZE') : verdictOf(received, peer);
     if (verdict === null) return TopicValidatorResult.Ignore;
     if (verdict.verdict === 'accept') {
       mark('W9');
@@ -348,7 +348,7 @@ function judgeOf(
       return TopicValidatorResult.Ignore;
     }
     mark('W11');
-    if (payload !== null) repeats.forget(topic, payload);
+    if (received !== null) repeats.forget(received.key);
     countInvalid(peer, performance.now());
     return TopicValidatorResult.Reject;
   };
@@ -418,7 +418,7 @@ export function messageId(topic: string, message: Uint8Array): Uint8Array {
 }
 
 /** The message id as a string, which is cheaper to compute. */
-function messageKey(topic: string, message: Uint8Array): string {
+export function messageKey(topic: string, message: Uint8Array): string {
   mark('W5');
   return hash('sha256', Buffer.concat([Buffer.from(`${topic}\0`), message]), 'binary');
 }
@@ -426,9 +426,9 @@ function messageKey(topic: string, message: Uint8Array): string {
 /** Remembers recently relayed payloads. */
 export type RepeatWindow = {
   /** Whether this payload was relayed within the hold time. If not, records it. */
-  readonly isRepeat: (topic: string, payload: Uint8Array, nowMs: number) => boolean;
+  readonly isRepeat: (key: string, nowMs: number) => boolean;
   /** Forgets a payload. */
-  readonly forget: (topic: string, payload: Uint8Array) => void;
+  readonly forget: (key: string) => void;
 };
 
 /**
@@ -439,15 +439,14 @@ export type RepeatWindow = {
 export function repeatWindow(): RepeatWindow {
   // Ordered by time, oldest first; an entry is removed when its hold is over.
   const passed = new Map<string, number>();
-  const isRepeat = (topic: string, payload: Uint8Array, nowMs: number): boolean => {
-    for (const [key, until] of passed) {
+  const isRepeat = (key: string, nowMs: number): boolean => {
+    for (const [oldest, until] of passed) {
       if (until > nowMs && passed.size < repeatCountMax) break;
-      passed.delete(key);
+      passed.delete(oldest);
     }
-    const key = messageKey(topic, payload);
     if (passed.has(key)) return true;
     passed.set(key, nowMs + repeatHoldMs);
     return false;
   };
-  return { isRepeat, forget: (topic, payload) => passed.delete(messageKey(topic, payload)) };
+  return { isRepeat, forget: (key) => passed.delete(key) };
 }

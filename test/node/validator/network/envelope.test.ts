@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   messageId,
+  messageKey,
   repeatWindow,
   unwrapMessage,
   wrapMessage,
@@ -65,21 +66,23 @@ describe('a gossip message', () => {
         let nowMs = 0;
         for (const { which, wait } of all) {
           nowMs += wait;
-          const isRepeat = window.isRepeat('t', Uint8Array.of(which), nowMs);
+          const isRepeat = window.isRepeat(messageKey('t', Uint8Array.of(which)), nowMs);
           expect(isRepeat).toBe(nowMs < (last.get(which) ?? -Infinity) + repeatHoldMs);
           if (!isRepeat) last.set(which, nowMs);
         }
       }),
     );
     const window = repeatWindow();
-    expect(window.isRepeat('t', utf8('first'), 0)).toBe(false);
-    expect(window.isRepeat('u', utf8('first'), 0), 'another topic').toBe(false);
+    expect(window.isRepeat(messageKey('t', utf8('first')), 0)).toBe(false);
+    expect(window.isRepeat(messageKey('u', utf8('first')), 0), 'another topic').toBe(false);
     const bytes = new Uint8Array(4);
     for (let i = 0; i < repeatCountMax; i++) {
       new DataView(bytes.buffer).setUint32(0, i);
-      window.isRepeat('t', bytes, 1);
+      window.isRepeat(messageKey('t', bytes), 1);
     }
-    expect(window.isRepeat('t', utf8('first'), 1), 'the oldest is forgotten').toBe(false);
+    expect(window.isRepeat(messageKey('t', utf8('first')), 1), 'the oldest is forgotten').toBe(
+      false,
+    );
   });
 });
 
