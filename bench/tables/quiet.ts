@@ -11,7 +11,7 @@ import { openQuietSite, type QuietSite } from './quiet-site.ts';
 const roundMs = Number(process.env.BENCH_ROUND_MS ?? 5_000);
 const orderFlight = 192;
 /** After a lone transfer, the validators get this long to finish their background work. */
-const settleMs = 150;
+const pauseMs = 150;
 
 type Scenario = {
   readonly what: string;
@@ -34,14 +34,14 @@ export async function atRate(perSecond: number, ms: number, act: () => Promise<u
   };
 }
 
-export async function alone({ send, cpuMs }: QuietSite, ms = roundMs, pauseMs = settleMs) {
+export async function alone({ send, cpuMs }: QuietSite, ms = roundMs) {
   const before = cpuMs();
   const latencies: number[] = [];
   const count = await keepUp(1, ms, async () => {
     const startMs = performance.now();
     await send();
     latencies.push(performance.now() - startMs);
-    if (pauseMs > 0) await wait(pauseMs);
+    await wait(pauseMs);
   });
   return { median: spread(latencies).median, 'processor time': (cpuMs() - before) / count };
 }
@@ -58,7 +58,6 @@ const healthy: readonly Scenario[] = [
     unit: 'ms',
     measure: ({ sendSigned }) => atRate(10, roundMs, sendSigned),
   },
-  { what: 'one transfer after another', unit: 'ms', measure: (site) => alone(site, roundMs, 0) },
   { what: 'a lone transfer', unit: 'ms', measure: (site) => alone(site) },
   {
     what: 'two transfers a second',

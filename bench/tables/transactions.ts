@@ -5,15 +5,17 @@
  */
 import { resolve } from 'node:path';
 import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
-import { rateOf } from '../network/load.ts';
+import { keepUp, rateOf } from '../network/load.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
 import { importFrom } from '../support/import-from.ts';
+import { spread, take } from '../support/measure.ts';
 import { runSections } from '../support/sections.ts';
 import { type DefinitionSite, openDefinitionSite, type SiteVersions } from './definition-site.ts';
 import { alternate, paymentsAgainstBlocks, roundMs } from './large-tables.ts';
 import { withCleanup } from './mirror.ts';
+import { atRate } from './quiet.ts';
 import { createSigners, openSigned, signedSource } from './signed-tables.ts';
-import { openPayments, paymentFlight } from './template-payments.ts';
+import { openPayments, paymentFlight, type Workload } from './template-payments.ts';
 import { tpccRows } from './tpcc/tpcc.ts';
 
 /** Requests are signed beforehand, so a run has a fixed number for each second of `BENCH_ROUND_MS`. */
@@ -48,20 +50,36 @@ function signedRows(kind: keyof typeof signedKinds): SiteRows {
   };
 }
 
-async function openTemplate(site: DefinitionSite) {
-  const { call, check } = await openPayments(site);
-  await rateOf(paymentFlight, roundMs / 2, call);
-  return {
-    name: site.name,
-    measure: () => rateOf(paymentFlight, roundMs, call).finally(site.synchronized),
-    check,
-  };
+/** The median time of calls that are awaited one after another. */
+async function loopMs(call: Workload['call']): Promise<number> {
+  const times: number[] = [];
+  await keepUp(1, roundMs, async () => times.push((await take(call)).ms));
+  return spread(times).median;
 }
+
+const templateLoads: readonly (readonly [
+  what: string,
+  unit: string,
+  measure: (call: Workload['call']) => Promise<number>,
+])[] = [
+  ['one after another', 'ms', loopMs],
+  ['ten a second', 'ms', async (call) => (await atRate(10, roundMs, call)).median],
+  ['under full load', '/s', (call) => rateOf(paymentFlight, roundMs, call)],
+];
 
 const templateRows: SiteRows = async (sites, runs) => {
   const tables = [];
-  for (const site of sites) tables.push(await openTemplate(site));
-  const rows = await alternate("payments through the template's definition", '/s', runs, tables);
+  for (const site of sites) tables.push({ site, ...(await openPayments(site)) });
+  const rows: Row[] = [];
+  for (const [what, unit, measure] of templateLoads) {
+    const contenders = tables.map(({ site, call }) => ({
+      name: site.name,
+      measure: () => measure(call).finally(site.synchronized),
+    }));
+    // For the compilers of the validators and of their sandboxes.
+    for (const contender of contenders) await contender.measure();
+    rows.push(...(await alternate(`the template's payments, ${what}`, unit, runs, contenders)));
+  }
   for (const { check } of tables) await check();
   return rows;
 };
