@@ -10,13 +10,18 @@ export type Hex = Brand<string, 'Hex'>;
 /** The byte that ends a line. */
 export const lineFeed = 0x0a;
 
-const digits = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+const digits = '0123456789abcdef';
 
-/** Writes bytes as lower-case hexadecimal. */
+/** Writes bytes as lower-case hexadecimal. A Map would have to flatten a string that was made by `+`. */
 export function hex(bytes: Uint8Array): Hex {
-  let text = '';
-  for (let i = 0; i < bytes.length; i++) text += digits[bytes[i]!];
-  return text as Hex;
+  const half = bytes.length >> 1;
+  if (half > 1_024) return (hex(bytes.subarray(0, half)) + hex(bytes.subarray(half))) as Hex;
+  const units = new Array<number>(2 * bytes.length);
+  for (let i = 0; i < bytes.length; i++) {
+    units[2 * i] = digits.charCodeAt(bytes[i]! >> 4);
+    units[2 * i + 1] = digits.charCodeAt(bytes[i]! & 15);
+  }
+  return String.fromCharCode.apply(null, units) as Hex;
 }
 
 /** Parses the output of {@link hex}. Returns null for anything else. */
@@ -28,7 +33,7 @@ export function unhex(text: string): Uint8Array | null {
   return bytes;
 }
 
-/** Short bytes as a Map key, one character per byte. Several times faster than {@link hex}. */
+/** Short bytes as a Map key, one character per byte. Faster than {@link hex}. */
 export function byteText(bytes: Uint8Array): string {
   return bytes.length > 4_096
     ? byteText(bytes.subarray(0, 4_096)) + byteText(bytes.subarray(4_096))

@@ -1,7 +1,7 @@
 /** Signatures and the VRF from libsodium, an optional addon, with the same verdicts as the portable code. */
 import { createRequire } from 'node:module';
 import { assert } from '../../protocol/assert.ts';
-import { concatBytes, hex, sameBytes, unhex } from '../../protocol/bytes.ts';
+import { byteText, concatBytes, sameBytes, unhex } from '../../protocol/bytes.ts';
 import {
   Curve,
   hashToScalar,
@@ -120,7 +120,7 @@ function sodiumLibrary(addon: SodiumAddon): CurveLibrary {
   // Up to libsodium 1.0.20, the addon's own order check accepts some points with torsion.
   const validKey = (key: Uint8Array): boolean => {
     if (key.length !== publicKeyBytes || sameBytes(key, identity)) return false;
-    const name = hex(key);
+    const name = byteText(key);
     if (knownKeys.get(name)) return true;
     if (!tryOrNull(() => sameBytes(add(times(order - 1n, key), key), identity))) return false;
     knownKeys.set(name, true);

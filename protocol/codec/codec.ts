@@ -16,7 +16,7 @@ import { mark } from '../assert.ts';
 import { sameBytes } from '../bytes.ts';
 import { unlessThrown } from '../errors.ts';
 import { CodecError } from './error.ts';
-import { readPlain, viewPlain, writePlain } from './plain.ts';
+import { readPlain, writePlain } from './plain.ts';
 import { lossyReads, type Shape, type Wire } from './schema.ts';
 
 /** The canonical encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
@@ -122,7 +122,7 @@ function codecBy<T>(
 
 function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
   try {
-    return sameBytes(viewPlain(shape.write(value)), bytes);
+    return sameBytes(writePlain(shape.write(value)), bytes);
   } catch (error) {
     // A string that started with two U+FEFF characters still starts with one after decoding.
     if (error instanceof CodecError) return false;

@@ -56,21 +56,13 @@ function put(out: Uint8Array, at: number, wire: Wire): number {
   return at + 1;
 }
 
-/**
- * Encodes into bytes that are only valid until the next call.
- * @throws CodecError for a value that no shape produces, such as a fraction
- */
-export function viewPlain(wire: Wire): Uint8Array {
+/** @throws CodecError for a value that no shape produces, such as a fraction */
+export function writePlain(wire: Wire): Uint8Array {
   const length = put(scratch, 0, wire);
-  if (length <= scratch.length) return scratch.subarray(0, length);
+  if (length <= scratch.length) return scratch.slice(0, length);
   const out = new Uint8Array(length);
   put(out, 0, wire);
   return out;
-}
-
-export function writePlain(wire: Wire): Uint8Array {
-  const bytes = viewPlain(wire);
-  return bytes.length > scratch.length ? bytes : bytes.slice();
 }
 
 type Reading = { readonly bytes: Uint8Array; at: number };

@@ -3,7 +3,7 @@ import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 as portable } from '@noble/hashes/sha2.js';
 import { assert, mark } from '../assert.ts';
 import { type Brand, byteText, hex, utf8 } from '../bytes.ts';
-import { type HashDomain, tagBytes } from './domain.ts';
+import { type HashDomain, type SignatureDomain, tagBytes } from './domain.ts';
 
 /** 32 bytes of SHA-256. */
 export type Digest = Brand<Uint8Array, 'Digest'>;
@@ -76,7 +76,9 @@ function inputBuffer(length: number): Uint8Array {
 
 /** {@link sha256} of the parts, joined without separators. */
 export function sha256OfParts(...parts: readonly Uint8Array[]): Digest {
-  const bytes = inputBuffer(parts.reduce((length, part) => length + part.length, 0));
+  let length = 0;
+  for (const part of parts) length += part.length;
+  const bytes = inputBuffer(length);
   let at = 0;
   for (const part of parts) {
     bytes.set(part, at);
@@ -85,16 +87,12 @@ export function sha256OfParts(...parts: readonly Uint8Array[]): Digest {
   return sha256(bytes);
 }
 
-const prefixes = new Map<HashDomain, Uint8Array>();
+const prefixes = new Map<string, Uint8Array>();
 
-/** The prefix of everything that is hashed under a domain. */
-export function domainPrefix(domain: HashDomain): Uint8Array {
-  let bytes = prefixes.get(domain);
-  if (bytes === undefined) {
-    bytes = tagBytes(domain);
-    prefixes.set(domain, bytes);
-  }
-  return bytes;
+/** The prefix of everything that is hashed or signed under a domain. */
+export function domainPrefix(domain: HashDomain | `sign/${SignatureDomain}`): Uint8Array {
+  if (!prefixes.has(domain)) prefixes.set(domain, tagBytes(domain));
+  return prefixes.get(domain)!;
 }
 
 /**

@@ -19,7 +19,7 @@ import { assert, mark } from '../assert.ts';
 import { concatBytes, sameBytes } from '../bytes.ts';
 import { digestBytes, signatureBytes } from '../params.ts';
 import { type SignatureDomain, tagBytes } from './domain.ts';
-import { hmacSha256, sha256 } from './hash.ts';
+import { domainPrefix, hmacSha256, sha256 } from './hash.ts';
 import {
   Curve,
   expandKey,
@@ -49,7 +49,7 @@ export function signedMessage(
 ): Uint8Array {
   assert(network.length === digestBytes, 'a network is named by a digest');
   mark('K3');
-  return concatBytes(tagBytes(`sign/${domain}`), network, sha256(body));
+  return concatBytes(domainPrefix(`sign/${domain}`), network, sha256(body));
 }
 
 /** Whether a key may be registered: canonical, in the prime-order subgroup, not the identity. */

@@ -3,7 +3,7 @@
 import { openingShape } from '../algebra/legacy/transcript.ts';
 import { mark } from '../assert.ts';
 import { type Codec, codec } from '../codec/codec.ts';
-import { viewPlain } from '../codec/plain.ts';
+import { writePlain } from '../codec/plain.ts';
 import {
   bigUint,
   bytesUpTo,
@@ -183,7 +183,7 @@ const statementCodec: Codec<Statement> = codec('statement', gossipBytesMax - 128
 
 /** Whether a statement is short enough to be signed. A certificate of very many seats is not. */
 export function fitsStatement(statement: Statement): boolean {
-  return viewPlain(statementShape.write(statement)).length <= statementCodec.bytesMax;
+  return writePlain(statementShape.write(statement)).length <= statementCodec.bytesMax;
 }
 
 /** The canonical encoding of a signed statement. */

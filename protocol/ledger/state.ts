@@ -155,9 +155,7 @@ type EntryChange = {
   readonly encode: Codec<never>['encode'];
 };
 
-function write({ value, encode }: EntryChange): Uint8Array | null {
-  return value === null ? null : encode(value as never);
-}
+const write = ({ value, encode }: EntryChange) => (value === null ? null : encode(value as never));
 
 /** The work of a block so far, under rules with weights. A failed attempt does not roll it back. */
 export type BlockLoad = {

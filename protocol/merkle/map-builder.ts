@@ -1,6 +1,6 @@
 /** Builds a large state map from its entries, without sorting them and without intermediate versions. */
 import { assert } from '../assert.ts';
-import { mapPath, type StateMap } from './map.ts';
+import { joinHalves, mapPath, type StateMap } from './map.ts';
 import {
   innerNode,
   leafNode,
@@ -23,7 +23,8 @@ export type MapBuilder = {
 export function mapBuilder(): MapBuilder {
   const bins = new Array<MapLeaf[] | undefined>(2 ** binBits);
   const above = (bin: number, depth: number): MapNode | null => {
-    if (depth < binBits) return joined(above(2 * bin, depth + 1), above(2 * bin + 1, depth + 1));
+    if (depth < binBits)
+      return joinHalves(above(2 * bin, depth + 1), above(2 * bin + 1, depth + 1));
     const leaves = bins[bin];
     if (leaves === undefined) return null;
     const top = subtree(leaves, 0, leaves.length, depth);
@@ -55,12 +56,3 @@ function subtree(leaves: MapLeaf[], from: number, to: number, depth: number): Ma
   const left = subtree(leaves, from, middle, depth + 1);
   return innerNode(left, subtree(leaves, middle, to, depth + 1), to - from);
 }
-
-/** Joins two subtrees; a single leaf moves up. */
-function joined(left: MapNode | null, right: MapNode | null): MapNode | null {
-  const size = sizeOf(left) + sizeOf(right);
-  return size < 2 ? (left ?? right) : innerNode(left, right, size);
-}
-
-const sizeOf = (node: MapNode | null): number =>
-  node === null ? 0 : node.kind === 'leaf' ? 1 : node.size;

@@ -1,7 +1,7 @@
 /** The nodes of the state map and their hashes, which are computed one tree level at a time. */
 import { assert, mark } from '../assert.ts';
 import { sameBytes, utf8 } from '../bytes.ts';
-import { type Digest, sha256, zeroDigest } from '../crypto/hash.ts';
+import { type Digest, sha256, sha256OfParts, zeroDigest } from '../crypto/hash.ts';
 
 /** A hash stored as eight words in its node: a separate array would be twice as large as the node. */
 type HashWords = Record<`h${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7}`, number> & { isHashed: boolean };
@@ -117,20 +117,13 @@ export const leafTag = sha256(utf8('anwansi/leaf/v1'));
  */
 export function mapLeafHash(path: Uint8Array, valueHash: Uint8Array): Digest {
   mark('M15');
-  return pairHash(pairHash(path, valueHash), leafTag);
+  return sha256OfParts(sha256OfParts(path, valueHash), leafTag);
 }
 
 /** Hash of an inner node. */
 export function mapInnerHash(left: Uint8Array, right: Uint8Array): Digest {
   mark('M16');
-  return pairHash(left, right);
-}
-
-function pairHash(left: Uint8Array, right: Uint8Array): Digest {
-  const pair = new Uint8Array(64);
-  pair.set(left);
-  pair.set(right, 32);
-  return sha256(pair);
+  return sha256OfParts(left, right);
 }
 
 /** The number of nodes that are hashed in one call; their 24 KiB fit in the CPU's L1 cache. */

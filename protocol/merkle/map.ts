@@ -157,28 +157,28 @@ export function mapChanges(before: StateMap, after: StateMap): readonly MapChang
 
 /** Like {@link mapChanges}, without holding all changes in memory. */
 export function* eachMapChange(before: StateMap, after: StateMap): Generator<MapChange> {
-  const open: (readonly [MapNode | null, MapNode | null])[] = [[before.top, after.top]];
+  const open: (readonly [MapNode | null, MapNode | null, number])[] = [[before.top, after.top, 0]];
   while (open.length > 0) {
-    const [old, next] = open.pop()!;
+    const [old, next, depth] = open.pop()!;
     if (old === next) continue;
-    if (old?.kind === 'inner' && next?.kind === 'inner')
-      open.push([old.right, next.right], [old.left, next.left]);
-    else yield* leafChanges([...leavesOf(old)], [...leavesOf(next)]);
+    if (
+      old?.kind === 'inner' ||
+      next?.kind === 'inner' ||
+      (old && next && comparePaths(old, next))
+    ) {
+      const was = halvesOf(old, depth);
+      const is = halvesOf(next, depth);
+      open.push([was.right, is.right, depth + 1], [was.left, is.left, depth + 1]);
+    } else if (next === null) yield { key: leafKey(old!), value: null };
+    else if (old === null || !sameLeaves(old, next))
+      yield { key: leafKey(next), value: leafValue(next) };
   }
 }
 
-/** One pass over two runs of leaves, both in ascending order of path. */
-function* leafChanges(old: readonly MapLeaf[], next: readonly MapLeaf[]): Generator<MapChange> {
-  for (let i = 0, k = 0; i < old.length || k < next.length; ) {
-    const was = old[i];
-    const is = next[k];
-    const order = was === undefined ? 1 : is === undefined ? -1 : comparePaths(was, is);
-    if (order < 0) yield { key: leafKey(was!), value: null };
-    else if (order > 0 || !sameLeaves(was!, is!))
-      yield { key: leafKey(is!), value: leafValue(is!) };
-    if (order <= 0) i += 1;
-    if (order >= 0) k += 1;
-  }
+/** The children of a node. A leaf is its own child, on the side of its path. */
+function halvesOf(node: MapNode | null, depth: number): Record<'left' | 'right', MapNode | null> {
+  if (node?.kind === 'inner') return node;
+  return node && goesRight(node, depth) ? { left: null, right: node } : { left: node, right: null };
 }
 
 /** The leaves below a node, in ascending order of path. */

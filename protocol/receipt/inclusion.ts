@@ -90,7 +90,8 @@ export function historyProofs(
     const right = root(first + power, end);
     if (left === null || right === null) return null;
     for (const height of inside) proofs.get(height)!.push(height < first + power ? right : left);
-    return listNodeHash(left, right);
+    // No proof contains a node that is above all of the heights.
+    return inside.length === proofs.size ? left : listNodeHash(left, right);
   };
   return root(0, size) === null ? null : proofs;
 }

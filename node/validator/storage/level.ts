@@ -27,6 +27,7 @@ import { digestBytes } from '../../../protocol/params.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { type Bucket, buckets, type Store, type StoreChange } from '../../base/interfaces.ts';
 import { systemCode } from '../../base/system-error.ts';
+import { readUint64 } from './chain/records.ts';
 import { commonMark, ownMarkBytes, type Seal, sealWith } from './checksum.ts';
 import { isCorrupt, isFull, StorageError } from './error.ts';
 import { mayEndLog, withoutCache } from './level-log.ts';
@@ -282,10 +283,7 @@ function numbering(number: number, seal: Seal) {
 async function lastBatch(database: Database, directory: string): Promise<number> {
   const range = { gte: Uint8Array.of(buckets.batch), lt: Uint8Array.of(buckets.batch + 1) };
   const keys = await database.keys(range).all();
-  const numbers = keys.map((key) => {
-    const bytes = plain(key);
-    return Number(new DataView(bytes.buffer, bytes.byteOffset + 1, 8).getBigUint64(0));
-  });
+  const numbers = keys.map((key) => readUint64(key.subarray(1)));
   const last = numbers.at(-1) ?? 0;
   const first = Math.max(1, last - numberCountMax + 1);
   if (numbers.length === 0) return 0;

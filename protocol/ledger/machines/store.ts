@@ -1,6 +1,6 @@
 /** What the state stores about machines, and under which keys. */
 
-import { concatBytes, utf8 } from '../../bytes.ts';
+import { utf8 } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape, tokensShape } from '../../codec/common.ts';
 import {
@@ -15,7 +15,7 @@ import {
   text,
   uint,
 } from '../../codec/schema.ts';
-import { hash, uint64 } from '../../crypto/hash.ts';
+import { hash } from '../../crypto/hash.ts';
 import { adversaryShares } from '../../job/job.ts';
 import { hintsShape } from '../../machine/shared-lane.ts';
 import { detailShape } from '../../machine/turn.ts';
@@ -24,7 +24,7 @@ import { type Batch, batchCodec, methodsShape, ownedEntryCodec } from '../../mac
 import { digestBytes, heightMax, lossExponentMax } from '../../params.ts';
 import type { LedgerRules } from '../chain.ts';
 import { machinePrice } from '../contract-calls.ts';
-import type { StateCursor } from '../state.ts';
+import { type StateCursor, stateKey } from '../state.ts';
 import { cid, entriesOf, serial, type TaskLedger, taskStore } from '../tasks/store.ts';
 
 /** The maximum number of batches waiting for one machine, for one clock second, or for random numbers. */
@@ -78,14 +78,13 @@ export type MachineRecord = ShapeOf<typeof machineShape>;
 export const machineCodec: Codec<MachineRecord> = codec('machine', 16_384, machineShape);
 
 export const machineKeys = {
-  machine: (address: Uint8Array) => concatBytes(utf8('machine/'), address),
-  entry: (address: Uint8Array, key: string) => concatBytes(utf8('entry/'), address, utf8(key)),
-  batch: (number: number) => concatBytes(utf8('batch/'), uint64(number)),
-  revoked: (maker: Uint8Array, tag: string) =>
-    concatBytes(utf8('revoked/'), hash('link', maker, tag)),
-  wake: (second: number) => concatBytes(utf8('wake/'), uint64(second)),
+  machine: (address: Uint8Array) => stateKey('machine/', address),
+  entry: (address: Uint8Array, key: string) => stateKey('entry/', address, utf8(key)),
+  batch: (number: number) => stateKey('batch/', number),
+  revoked: (maker: Uint8Array, tag: string) => stateKey('revoked/', hash('link', maker, tag)),
+  wake: (second: number) => stateKey('wake/', second),
   random: () => utf8('random'),
-  inbox: (address: Uint8Array, page: number) => concatBytes(utf8('inbox/'), address, uint64(page)),
+  inbox: (address: Uint8Array, page: number) => stateKey('inbox/', address, page),
 };
 
 const revokedCodec = /* @__PURE__ */ codec('deposit', 16, tokensShape);

@@ -3,12 +3,12 @@
  * An era is a range of versions with the same origin: one program, edits, or deletions.
  */
 import { mark } from '../../assert.ts';
-import { concatBytes, sameBytes, utf8 } from '../../bytes.ts';
+import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { extended, list, nullable, oneOf, type ShapeOf, struct } from '../../codec/schema.ts';
 import { isConversion } from '../../table/encoding/change.ts';
 import { cidShape, countShape } from '../../table/encoding/rounds.ts';
-import type { StateCursor } from '../state.ts';
+import { type StateCursor, stateKey } from '../state.ts';
 import { type TransitionRecord, tableStore, transitionCountMax } from './store.ts';
 
 export const eraCountMax = 64;
@@ -41,7 +41,7 @@ export const tableErasCodec: Codec<TableEras> = /* @__PURE__ */ codec(
 );
 
 export function erasKey(table: Uint8Array): Uint8Array {
-  return concatBytes(utf8('table-eras/'), table);
+  return stateKey('table-eras/', table);
 }
 
 /** Call this before `record` overwrites an older one. @see spec/protocol/table.md Z82 */

@@ -6,7 +6,7 @@
  * owner could waste the approvals of the others by sending the edit without a budget.
  */
 import { code, mark } from '../../assert.ts';
-import { concatBytes, hex, sameBytes, utf8 } from '../../bytes.ts';
+import { hex, sameBytes } from '../../bytes.ts';
 import { codec } from '../../codec/codec.ts';
 import { addressShape } from '../../codec/common.ts';
 import { list, oneOf, type ShapeOf, struct, uint } from '../../codec/schema.ts';
@@ -19,7 +19,7 @@ import {
   tableChangeShape,
 } from '../../table/encoding/change.ts';
 import { logAdmin } from '../events.ts';
-import type { StateCursor } from '../state.ts';
+import { type StateCursor, stateKey } from '../state.ts';
 import type { TaskLedger } from '../tasks/store.ts';
 import { type TableControl, type TableHead, type TransitionRequest, tableStore } from './store.ts';
 
@@ -47,7 +47,7 @@ const approvalsCodec = /* @__PURE__ */ codec('table approvals', 4_096, approvals
 const decisionCodec = /* @__PURE__ */ codec('table decision', 8_192, tableChangeShape);
 
 export function approvalsKey(table: Uint8Array): Uint8Array {
-  return concatBytes(utf8('table-approvals/'), table);
+  return stateKey('table-approvals/', table);
 }
 
 export function approvalsPlace(cursor: StateCursor, table: Uint8Array) {

@@ -6,7 +6,7 @@ import { digestBytes } from '../../params.ts';
 import { bucketBits } from '../holders.ts';
 import type { TableWork, UpdatedBuckets } from '../host.ts';
 import { TrieNode, trieOf } from './node.ts';
-import { bitAt, bucketIndexOf, bucketPrefix, sharedBits, sideOf } from './path.ts';
+import { bitAt, bucketIndexOf, sharedBits, sideOf } from './path.ts';
 import { grains, pathQuery, type RowChange, type TrieQuery, type TrieView } from './view.ts';
 
 export type { RowChange };
@@ -105,22 +105,24 @@ export function changeQueries(changes: readonly RowChange[]): Paced<TrieQuery[]>
   return mapPaced(changes, ({ path }) => pathQuery(path, grains.whole));
 }
 
-/** Replaces one bucket of a trie that is open above its buckets. Other branches keep their digests. */
-export function withBucket(
+/** The index of a bucket, and its new subtree. */
+export type BucketChange = readonly [number, TrieNode | null];
+
+/** Replaces buckets of a trie that is open above its buckets. The other branches keep their digests. */
+export function withBuckets(
   top: TrieNode | null,
-  index: number,
-  next: TrieNode | null,
+  changes: BucketChange[],
+  bit = 0,
 ): TrieNode | null {
-  if (top === null || (top.bits >= bucketBits && bucketIndexOf(top.prefix) === index)) return next;
-  const { prefix } = bucketPrefix(index);
-  const side = sideOf(prefix, top);
-  let [left, right] = side < 0 ? [next, top] : [top, next];
-  if (side === 0) {
-    assert(!top.isStub, 'the branches above the buckets are open');
-    ({ left, right } = top);
-    if (bitAt(prefix, top.bits) === 0) left = withBucket(left, index, next);
-    else right = withBucket(right, index, next);
-  }
+  if (changes.length === 0) return top;
+  if (bit === bucketBits) return changes[0]![1];
+  assert(top?.bits !== bit || !top.isStub, 'the branches above the buckets are open');
+  const halves = top?.bits === bit ? [top.left, top.right] : [null, null];
+  if (top !== null && top.bits > bit) halves[bitAt(top.prefix, bit)] = top;
+  const sides: BucketChange[][] = [[], []];
+  for (const change of changes) sides[(change[0] >> (bucketBits - 1 - bit)) & 1]!.push(change);
+  const left = withBuckets(halves[0]!, sides[0]!, bit + 1);
+  const right = withBuckets(halves[1]!, sides[1]!, bit + 1);
   return left === null || right === null ? (left ?? right) : TrieNode.branch(left, right);
 }
 
@@ -140,13 +142,7 @@ export function* applyByShortcuts(
     byBucket.get(bucket)!.push(change);
     if (isDue()) yield pause;
   }
-  let { top } = view;
-  let rest: RowChange[] = [];
   const stored = (yield { kind: 'update', view, changes: byBucket }) as UpdatedBuckets | undefined;
-  for (const [bucket, own] of byBucket) {
-    const updated = stored?.get(bucket);
-    if (updated === undefined) rest = rest.concat(own);
-    else top = withBucket(top, bucket, updated);
-  }
-  return { top, rest };
+  const rest = [...byBucket].flatMap(([bucket, own]) => (stored?.has(bucket) ? [] : own));
+  return { top: withBuckets(view.top, [...(stored ?? [])]), rest };
 }

@@ -6,7 +6,7 @@
  */
 import { closeSync, existsSync, openSync, read, readSync } from 'node:fs';
 import { type FileHandle, open, readdir, rm, stat, truncate } from 'node:fs/promises';
-import { join } from 'node:path';
+import { sep } from 'node:path';
 import { promisify } from 'node:util';
 import { checkFlushes, trackFlush } from '../../../base/flushes.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
@@ -42,7 +42,7 @@ export class PageFiles {
   }
 
   #path(file: number): string {
-    return join(this.#folder, `${String(file).padStart(10, '0')}.pages`);
+    return `${this.#folder}${sep}${String(file).padStart(10, '0')}.pages`;
   }
 
   async #writer(): Promise<FileHandle> {

@@ -81,7 +81,7 @@ export type TrieKeeper = TrieAnswers & {
 function keptBuckets(deps: TrieKeeperDeps) {
   const { store, keys, final, signal } = deps;
   const finalState = (): TableStore => stateOf(final());
-  const headOf = (table: Uint8Array): TableHead => finalState().head(table).existing();
+  const headOf = (table: Uint8Array): TableHead => headIn(final(), table);
   /** The last final version whose patches have been applied. */
   const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root' | 'transitions'>>();
   const versionsOf: TrieKeeper['versionsOf'] = async (table) => {

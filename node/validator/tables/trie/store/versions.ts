@@ -13,7 +13,7 @@ import { bucketBits, bucketCount } from '../../../../../protocol/table/holders.t
 import type { UpdatedBuckets, UpdateRequest } from '../../../../../protocol/table/host.ts';
 import { encodeLines } from '../../../../../protocol/table/lines.ts';
 import { InvalidRow } from '../../../../../protocol/table/row.ts';
-import { withBucket } from '../../../../../protocol/table/trie/changes.ts';
+import { type BucketChange, withBuckets } from '../../../../../protocol/table/trie/changes.ts';
 import { isSameTrie, TrieNode, trieOf, trieRoot } from '../../../../../protocol/table/trie/node.ts';
 import { bucketIndexOf, spanOf } from '../../../../../protocol/table/trie/path.ts';
 import { grains, select, spanQuery, TrieView } from '../../../../../protocol/table/trie/view.ts';
@@ -249,11 +249,12 @@ export class TrieVersions {
   outline(root: Uint8Array, witness: Uint8Array): Buckets | null {
     return unlessThrown(InvalidRow, () => {
       const buckets = bucketsOf(witnessStubs(witness));
-      let { top } = this.#last;
+      const changes: BucketChange[] = [];
       for (const [bucket, stub] of buckets.entries()) {
         if (stub !== null && stub.bits < bucketBits) return null;
-        if (!isSameTrie(stub, this.#last.buckets[bucket]!)) top = withBucket(top, bucket, stub);
+        if (!isSameTrie(stub, this.#last.buckets[bucket]!)) changes.push([bucket, stub]);
       }
+      const top = withBuckets(this.#last.top, changes);
       return sameBytes(trieRoot(this.separator, top), root) ? buckets : null;
     });
   }
@@ -265,7 +266,7 @@ export class TrieVersions {
     const last = this.#last;
     const isLastWhole = this.#isWhole(last);
     const buckets = [...given];
-    let { top } = last;
+    const changes: BucketChange[] = [];
     for (const [bucket, stub] of given.entries()) {
       if (isLastWhole && stub === last.buckets[bucket]) continue;
       const isInPlace = stub === null || bucketIndexOf(stub.prefix) === bucket;
@@ -273,8 +274,9 @@ export class TrieVersions {
       const candidates = [stub, this.copies[bucket]!, before?.[bucket] ?? null];
       const intact = candidates.find((one) => isSameTrie(one, stub) && this.isIntact(one));
       buckets[bucket] = stub && (intact ?? TrieNode.stub(stub));
-      if (buckets[bucket] !== last.buckets[bucket]) top = withBucket(top, bucket, buckets[bucket]);
+      if (buckets[bucket] !== last.buckets[bucket]) changes.push([bucket, buckets[bucket]]);
     }
+    const top = withBuckets(last.top, changes);
     const hasRoot = sameBytes(trieRoot(this.separator, top), root);
     assert(hasRoot, 'the buckets of a version have its root');
     if (top === null) return this.#empty;
