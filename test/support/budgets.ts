@@ -32,6 +32,28 @@ export const budgets = {
     /** A command that counts the words of 200 MB on its embedded network. */
     embeddedJob: 800,
   },
+  /** What one payment costs each of four validators, alone in its order or as one of 64. */
+  paymentWork: {
+    lone: {
+      calls: 33_000,
+      hashes: 480,
+      encodings: 132,
+      stateReads: 300,
+      storeOperations: 70,
+      messages: 7,
+    },
+    packed: {
+      calls: 1_090,
+      hashes: 23,
+      encodings: 2.7,
+      stateReads: 4.8,
+      storeOperations: 1.2,
+      messages: 0.12,
+    },
+    loneTrie: { calls: 5_200, hashes: 32 },
+    packedTrie: { calls: 230, hashes: 3.3 },
+    beacon: { calls: 1_500 },
+  },
   /** The orders in which a new writer sends 6,000 transfers. */
   writerOrders: 25,
 } as const;
