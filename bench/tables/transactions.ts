@@ -8,7 +8,7 @@ import { packageRoot } from '../../test/support/cli/anwansi-process.ts';
 import { keepUp, rateOf } from '../network/load.ts';
 import type { Benchmark, Row } from '../support/benchmark.ts';
 import { importFrom } from '../support/import-from.ts';
-import { spread, take } from '../support/measure.ts';
+import { spread } from '../support/measure.ts';
 import { runSections } from '../support/sections.ts';
 import { type DefinitionSite, openDefinitionSite, type SiteVersions } from './definition-site.ts';
 import { alternate, paymentsAgainstBlocks, roundMs } from './large-tables.ts';
@@ -53,7 +53,11 @@ function signedRows(kind: keyof typeof signedKinds): SiteRows {
 /** The median time of calls that are awaited one after another. */
 async function loopMs(call: Workload['call']): Promise<number> {
   const times: number[] = [];
-  await keepUp(1, roundMs, async () => times.push((await take(call)).ms));
+  await keepUp(1, roundMs, async () => {
+    const startMs = performance.now();
+    await call();
+    times.push(performance.now() - startMs);
+  });
   return spread(times).median;
 }
 
