@@ -116,18 +116,14 @@ export {
   type UserSigner,
 } from './requests/signers.ts';
 export type { OwnerSettings } from './tables/admin/owners.ts';
-export type {
-  AppliedBatch,
-  ApplyProgress,
-  TicketKeeper,
-  TransitionOptions,
-} from './tables/batches/apply.ts';
-export type { AppliedPiece, TransactionReply } from './tables/batches/result.ts';
-export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/calls/queue.ts';
+export type { ApplyProgress, BatchTicket } from './tables/batches/follow.ts';
+export type { TransitionOptions } from './tables/batches/request.ts';
+export type { AppliedBatch, AppliedPiece } from './tables/batches/result.ts';
+export type { TicketKeeper } from './tables/batches/tickets.ts';
+export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/calls/message.ts';
 export type { DryRunOptions, DryRunResult } from './tables/local/dry-run.ts';
 export type { WriteDeadline } from './tables/order/deadline.ts';
-export type { BatchTicket } from './tables/order/follow.ts';
-export type { WriteError } from './tables/order/write-error.ts';
+export type { WriteError } from './tables/order/outcome.ts';
 export {
   committedField,
   createGroupKey,
@@ -139,6 +135,7 @@ export {
 export type { AuditedTable, TableAuditOptions } from './tables/read/audit.ts';
 export type { ManyRows } from './tables/read/many-rows.ts';
 export type { OutcomeProof } from './tables/read/outcome-proof.ts';
+export type { TransactionReply } from './tables/read/outcomes.ts';
 export type { RangeOptions, RowRange } from './tables/read/range.ts';
 export type { TableRefusal, VerifiedRow } from './tables/read/read.ts';
 export type { RowStatement } from './tables/read/statements.ts';

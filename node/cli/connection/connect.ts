@@ -13,7 +13,7 @@ import type { ListedNode } from '../../client/http/node-list.ts';
 import type { Retrier } from '../../client/http/retry.ts';
 import { readNodeToken } from '../../validator/api/token-file.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
-import { CliError, type ExitCode, exitCodes } from '../frame/error.ts';
+import { CliError, claimOf, type ExitCode, exitCodes } from '../frame/error.ts';
 import { parseFor } from '../frame/options.ts';
 import { dataDirectory } from './data-directory.ts';
 
@@ -160,22 +160,15 @@ export async function toCliError(error: unknown): Promise<unknown> {
     status === 401
       ? 'Pass the API token with --token-file FILE, or set ANWANSI_TOKEN_FILE. If you did, it is wrong or revoked: ask the operator for a new one.'
       : null;
-  const converted = new CliError(
+  return new CliError(
     {
       code,
       message: `the node refused the request: ${error.message}`,
       hint: `${ofToken ?? entry?.remedy ?? remedy}${unproved}${more}`,
       exitCode: status === 401 ? exitCodes.keys : (entry?.exitCode ?? byStatus(status)),
     },
-    { cause: error },
+    { cause: error, ...claimOf(error) },
   );
-  return withFateOf(error, converted);
-}
-
-/** Passes on what an error says about its write to the error that replaces it. */
-export function withFateOf(original: object, replacement: CliError): CliError {
-  const mayBeApplied: unknown = Reflect.get(original, 'mayBeApplied');
-  return mayBeApplied === undefined ? replacement : Object.assign(replacement, { mayBeApplied });
 }
 
 function byStatus(status: number): ExitCode {

@@ -6,8 +6,8 @@ import type { AccountKeys } from '../../client/accounts/signer.ts';
 import type { TransactionOutcome } from '../../client/accounts/transaction.ts';
 import type { Client } from '../../client/http/http.ts';
 import type { Context } from '../frame/command.ts';
-import { CliError, exitCodes } from '../frame/error.ts';
-import { shortened, waitNotes, withFateOf } from './connect.ts';
+import { CliError, claimOf, exitCodes, type WriteClaim } from '../frame/error.ts';
+import { shortened, waitNotes } from './connect.ts';
 
 type OrderOptions = {
   readonly priceLimit?: bigint | undefined;
@@ -55,19 +55,19 @@ export async function orderActions(
       return outcome;
     }
     if (reason === null) throw catalogued('TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
-    const gone = catalogued(reason, `transaction ${shortened(id)}: ${codeEntry(reason)?.meaning}`);
-    throw Object.assign(gone, { mayBeApplied: false });
+    const message = `transaction ${shortened(id)}: ${codeEntry(reason)?.meaning}`;
+    throw catalogued(reason, message, undefined, { mayBeApplied: false });
   } catch (error) {
     if (!(error instanceof ProtocolError) || error.code !== 'TRANSACTION_TOKENS') throw error;
     const { key, tokens } = await client.account(keys.publicKey, { signal });
     const needed = actions.reduce((sum, action) => sum + spentBy(action), price);
     if (BigInt(tokens) >= needed) throw error;
-    const explained = catalogued(
+    throw catalogued(
       error.code,
       `account ${key} has ${tokens} tokens and needs ${needed}, including a transaction fee of ${price}`,
       `Send it tokens from another account: anwansi account send --to ${key} --tokens ${needed - BigInt(tokens) + spareTokens(price)} --key-file FILE\nThen run this command again.${otherwise && `\n${otherwise}`}`,
+      claimOf(error),
     );
-    throw withFateOf(error, explained);
   }
 }
 
@@ -80,14 +80,22 @@ function spentBy(action: Action): bigint {
 }
 
 /** Creates the error for a code in the catalog, with a custom message and optionally a custom hint. */
-export function catalogued(code: string, message: string, hint?: string): CliError {
+export function catalogued(
+  code: string,
+  message: string,
+  hint?: string,
+  claim?: WriteClaim,
+): CliError {
   const entry = codeEntry(code);
-  return new CliError({
-    code,
-    message,
-    hint: `${hint ?? entry?.remedy ?? ''}\nMore: anwansi explain ${code}`,
-    exitCode: entry?.exitCode ?? exitCodes.network,
-  });
+  return new CliError(
+    {
+      code,
+      message,
+      hint: `${hint ?? entry?.remedy ?? ''}\nMore: anwansi explain ${code}`,
+      exitCode: entry?.exitCode ?? exitCodes.network,
+    },
+    claim,
+  );
 }
 
 /** Formats the price of a transaction. */

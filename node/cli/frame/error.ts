@@ -11,13 +11,25 @@ export type CliErrorDetail = {
   readonly exitCode: ExitCode;
 };
 
+export type WriteClaim = { readonly mayBeApplied?: boolean | undefined };
+
+/** What an error says about its write. */
+export function claimOf(error: unknown): WriteClaim {
+  const { mayBeApplied } = Object(error) as WriteClaim;
+  return { mayBeApplied };
+}
+
 /** An expected error of a command, printed without a stack trace. */
 export class CliError extends ProtocolError<CliErrorDetail> {
+  /** Set if the error ends a write, and knows better than the command whether that can have been applied. */
+  readonly mayBeApplied: boolean | undefined;
+
   constructor(
     { message, ...detail }: CliErrorDetail & { readonly message: string },
-    options?: ErrorOptions,
+    options?: ErrorOptions & WriteClaim,
   ) {
     super(detail, message, options);
+    this.mayBeApplied = options?.mayBeApplied;
   }
 }
 

@@ -13,6 +13,8 @@ export type WriteNotes = {
    * With `earlier`, only an earlier run of the command can have sent it. Null means that it only reads.
    */
   readonly writing: (mayBeApplied: boolean | 'earlier' | null) => void;
+  /** While `isInformed` is false, an error knows nothing of earlier runs, so only `writing` counts. */
+  readonly informed: (isInformed: () => boolean) => void;
   /** `advice` says how to repeat the command safely. It returns null unless an id or a ticket allows that. */
   readonly repeating: (advice: () => string | null) => void;
 };
@@ -25,8 +27,10 @@ const earlierAdvice =
 export function withWriteReport(output: OutputFrame): OutputFrame & WriteNotes {
   let fate: Parameters<WriteNotes['writing']>[0] = null;
   let safeAdvice = (): string | null => null;
-  const complete = (error: OutputError): OutputError => {
-    const mayBeApplied = error.mayBeApplied ?? (fate === null ? undefined : fate !== false);
+  let isErrorInformed = (): boolean => true;
+  const complete = ({ mayBeApplied: claim, ...error }: OutputError): OutputError => {
+    const mayBeApplied =
+      (isErrorInformed() ? claim : undefined) ?? (fate === null ? undefined : fate !== false);
     if (mayBeApplied === undefined) return error;
     if (!mayBeApplied) return { ...error, mayBeApplied };
     const advice = safeAdvice() ?? (fate === 'earlier' ? earlierAdvice : null);
@@ -37,6 +41,9 @@ export function withWriteReport(output: OutputFrame): OutputFrame & WriteNotes {
     ...output,
     writing: (mayBeApplied) => {
       fate = mayBeApplied;
+    },
+    informed: (isInformed) => {
+      isErrorInformed = isInformed;
     },
     repeating: (advice) => {
       safeAdvice = advice;

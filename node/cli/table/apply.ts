@@ -5,20 +5,19 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { counted, plainText, shellWord } from '../../base/text.ts';
+import type { PiecesDone } from '../../client/tables/batches/follow.ts';
 import type { AppliedBatch } from '../../client/tables/batches/result.ts';
 import { timeoutMsMax } from '../../client/tables/order/deadline.ts';
-import type { PiecesDone } from '../../client/tables/order/follow.ts';
 import { piecesText } from '../../client/tables/text.ts';
 import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { batchIn } from '../../verifier/tables/rows-file.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
 import { parseTokens, priceLimit } from '../account/keys.ts';
-import { withFateOf } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import { defineCommand } from '../frame/command.ts';
-import { exitCodes, usageError } from '../frame/error.ts';
+import { claimOf, exitCodes, usageError } from '../frame/error.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { appliedLines, costLine } from './applied-lines.ts';
 import { inputFileOptions, openInputFile, refusingRepeats } from './input-file.ts';
@@ -64,7 +63,7 @@ function blockedError(error: TableError, path = 'its ticket'): Error {
   const hint = error.detail.ticket?.piece
     ? 'To finish the interrupted write, run its command again with the same data directory; only --program, --fuel and --rounds may differ. Keep its ticket, or lines would be applied twice.'
     : `To finish the interrupted write, run its command again unchanged, with the same data directory. To send this request as a further write, first delete ${shellWord(path)}`;
-  return withFateOf(error, catalogued(error.code, error.message, hint));
+  return catalogued(error.code, error.message, hint, claimOf(error));
 }
 
 /** Exit code 0 says that every message took effect, unless the user has asked for the list of the others. */

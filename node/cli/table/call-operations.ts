@@ -2,17 +2,21 @@
 
 import { counted, plainText, shellWord, withoutControls } from '../../base/text.ts';
 import type { AppliedBatch } from '../../client/tables/batches/result.ts';
-import { writerDeps } from '../../client/tables/batches/step-writer.ts';
-import { batchName, type TicketKeeper } from '../../client/tables/batches/tickets.ts';
-import { openWriter } from '../../client/tables/calls/queue.ts';
-import { proveOutcome } from '../../client/tables/read/outcome-proof.ts';
+import { batchName } from '../../client/tables/batches/tickets.ts';
+import type { CallTicket } from '../../client/tables/calls/network.ts';
+import { provedReceipt } from '../../client/tables/read/read.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
 import { buildIndexes, runBulkOperation } from '../../client/typed/bulk-calls.ts';
-import { attemptTransaction, type OperationOutcome } from '../../client/typed/calls.ts';
+import {
+  attemptTransaction,
+  type OnceOptions,
+  type OperationOutcome,
+} from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { sendRows } from '../../client/typed/import/import.ts';
 import { prepareImport } from '../../client/typed/import/prepare.ts';
+import { provableCalls } from '../../client/typed/network.ts';
 import { askProgram } from '../../client/typed/reads.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -48,10 +52,11 @@ const shownRefusalsMax = 20;
 async function callQuery({ context, access, operation, input }: OperationCall) {
   const answer = await askProgram(access, { key: operation, message: { query: input } }).catch(
     (error: unknown) => {
-      Reflect.deleteProperty(Object(error), 'mayBeApplied');
-      if (error instanceof RefusalError && context.output.json)
+      if (!(error instanceof RefusalError)) throw error;
+      if (context.output.json)
         context.output.result({ refusal: error.refusal, reason: error.reason }, '');
-      throw error;
+      // A query writes nothing, so its error has no `mayBeApplied`.
+      throw new TableError(error.code, error.message);
     },
   );
   context.output.note(`version ${answer.version}, at ${new Date(answer.timeMs).toISOString()}`);
@@ -75,7 +80,7 @@ async function callName({
 }
 
 async function callTransaction(call: OperationCall) {
-  const { context, operation, input, id, createdMs } = call;
+  const { context, id, createdMs } = call;
   if (call.receipt !== undefined) await checkTarget(call.receipt);
   const folder = await ticketsOf(context, call.dataDir);
   if (id === undefined) return callWithTicket(call, folder);
@@ -91,49 +96,46 @@ async function callTransaction(call: OperationCall) {
   context.output.repeating(
     () => 'With the same --id and --created-ms, a repeat of this command cannot be applied twice.',
   );
-  const { send, sent } = callSender(call);
-  const once = { id, createdMs: createdMs! };
-  const outcome = await attemptTransaction({ send }, operation, input, once);
+  const { outcome, receipt } = await sendCall(call, { id, createdMs: createdMs! });
   if (outcome.repeated)
     context.output.note('this id was already applied, so this is its earlier reply');
-  await printOutcome(call, outcome, sent.batch);
+  await printOutcome(call, outcome, receipt);
 }
 
-/** Sends a call as the typed client does, and keeps the batch that has carried it. */
-function callSender(
-  { context, session, address, fuel }: OperationCall,
-  tickets?: TicketKeeper,
-): Pick<TableAccess, 'send'> & { readonly sent: { batch?: AppliedBatch } } {
-  const parts = writerDeps(session, address, { entry: 'transact', fuel });
-  const sent: { batch?: AppliedBatch } = {};
-  const writer = openWriter({
-    ...parts,
-    apply: async (bytes, count, options) => {
-      sent.batch = await parts.apply(bytes, count, { ...options, tickets });
-      if (tickets !== undefined) context.output.writing(true);
-      return sent.batch;
+/** Sends the call as the typed client does. `receipt` is that of its order. */
+async function sendCall(
+  { session, address, fuel, operation, input }: OperationCall,
+  once: OnceOptions,
+  ticket?: CallTicket,
+): Promise<{ readonly outcome: OperationOutcome; readonly receipt: Uint8Array }> {
+  const { send } = provableCalls(session, address, { fuel, ticket });
+  let receipt: Uint8Array | undefined;
+  const access: Pick<TableAccess, 'send'> = {
+    send: async (line, options) => {
+      const sent = await send(line, options);
+      receipt = sent.receipt;
+      return sent;
     },
-  });
-  const send: TableAccess['send'] = async (line) => {
-    const outcome = await writer.send(line);
-    const prove = async (): Promise<Uint8Array> =>
-      (await proveOutcome(session, address, outcome.receipt, outcome.line)).proof;
-    return { ...outcome, prove };
   };
-  return { send, sent };
+  return { outcome: await attemptTransaction(access, operation, input, once), receipt: receipt! };
 }
 
 /** A ticket protects the call, because an id would limit the length of its reply. */
 async function callWithTicket(call: OperationCall, folder: TicketFolder) {
-  const { context, operation, input } = call;
+  const { context } = call;
   const tickets = folder.ofCall(await callName(call));
   const ticket = superviseTicket(folder, context, true);
-  const { send, sent } = callSender(call, tickets);
+  // A call that stores no ticket has sent nothing, so its outcome is that of an earlier command.
+  let repeated = true;
+  const set: CallTicket['set'] = (sent) => {
+    repeated = false;
+    return tickets.set(sent);
+  };
   try {
-    const outcome = await attemptTransaction({ send }, operation, input);
-    const repeated = sent.batch?.resumed ?? false;
+    const { outcome, receipt } = await sendCall(call, {}, { get: tickets.get, set });
+    context.output.writing(true);
     if (repeated && !outcome.ok) context.output.warn(resumedRefusalWarning);
-    await printOutcome(call, { ...outcome, repeated }, sent.batch);
+    await printOutcome(call, { ...outcome, repeated }, receipt);
     ticket.applied(repeated);
   } catch (error) {
     if (hadNoEffect(error, folder)) ticket.state = 'ended';
@@ -144,7 +146,7 @@ async function callWithTicket(call: OperationCall, folder: TicketFolder) {
 async function printOutcome(
   { context, session, address, operation, receipt: file }: OperationCall,
   { prove, ...ended }: OperationOutcome,
-  batch: AppliedBatch | undefined,
+  receipt: Uint8Array,
 ): Promise<void> {
   const { output } = context;
   if (file !== undefined) {
@@ -152,7 +154,10 @@ async function printOutcome(
     output.writing(true);
     await writeTarget(file, await prove());
   }
-  const outcome = { ...ended, ...(await showSplit(context, session, address, batch?.number)) };
+  const number = output.verbose
+    ? provedReceipt(session, address, receipt).record.number
+    : undefined;
+  const outcome = { ...ended, ...(await showSplit(context, session, address, number)) };
   if (!outcome.ok) {
     if (output.json) output.result(outcome, '');
     throw new RefusalError(operation, { ...outcome, reason: withoutControls(outcome.reason) });

@@ -114,7 +114,7 @@ export const tableCall = defineCommand({
     const fuel = values.fuel === undefined ? undefined : BigInt(values.fuel);
     // Loaded on demand, so that help is fast.
     const { networkAccess } = await import('../../client/typed/network.ts');
-    const { describeTable } = await import('../../client/typed/bulk-calls.ts');
+    const { outlineIn } = await import('../../client/typed/outline.ts');
     const { callers } = await import('./call-operations.ts');
     // Only the table knows whether the operation writes, and so whether it needs the user's key.
     const call = (use: 'read' | 'write', known?: CallKind): Promise<void> => {
@@ -123,8 +123,7 @@ export const tableCall = defineCommand({
         const access = await networkAccess(session, address, fuel);
         try {
           const kind =
-            known ??
-            checkedKind((await describeTable(access).catch(withoutFate)).operations, values);
+            known ?? checkedKind((await outlineIn(await access.latest({}))).operations, values);
           if (kind !== 'query' && use === 'read') return await call('write', kind);
           const hasTicket = kind === 'bulk' || kind === 'transaction';
           if (!hasTicket) context.output.writing(kind === 'query' ? null : false);
@@ -142,9 +141,3 @@ export const tableCall = defineCommand({
     await call('read');
   },
 });
-
-/** A failed read says nothing about earlier attempts, so the answer of `writes` stays. */
-function withoutFate(error: unknown): never {
-  Reflect.deleteProperty(Object(error), 'mayBeApplied');
-  throw error;
-}

@@ -17,12 +17,12 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
 import { checkNetwork } from '../connection/check-network.ts';
-import { askNode, nodeOptions, shortened, waitNotes, withFateOf } from '../connection/connect.ts';
+import { askNode, nodeOptions, shortened, waitNotes } from '../connection/connect.ts';
 import { dataDirOption } from '../connection/data-directory.ts';
 import { sandboxCount, sandboxFor } from '../connection/sandbox.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context, OptionValues } from '../frame/command.ts';
-import { usageError } from '../frame/error.ts';
+import { claimOf, usageError } from '../frame/error.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
 
 export const textOption = (placeholder: string, describe: string) =>
@@ -101,12 +101,12 @@ export function withTables<T>(
     return work({ tables, table, genesis, session }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
       if (!isUnknown || !isOwn) throw error;
-      const explained = catalogued(
+      throw catalogued(
         error.code,
         `account ${shortened(hex(tables.account))} has no table ${plainText(given, 80)}`,
         'Use OWNER/NAME for another account’s table. To list all tables: anwansi table list --all',
+        claimOf(error),
       );
-      throw withFateOf(error, explained);
     });
   });
 }

@@ -1,6 +1,6 @@
 /** The progress display of commands that send batches to a table. */
 import type { TableView } from '../../api-schema/table-views.ts';
-import type { ApplyProgress } from '../../client/tables/batches/apply.ts';
+import type { ApplyProgress } from '../../client/tables/batches/follow.ts';
 import { howMany, redrawText, stageText } from '../../client/tables/text.ts';
 import type { Context } from '../frame/command.ts';
 import { shortWorkMs } from '../frame/print-work.ts';

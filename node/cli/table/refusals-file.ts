@@ -3,7 +3,8 @@ import { appendFile, readFile, stat, truncate } from 'node:fs/promises';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { withoutControls } from '../../base/text.ts';
 import { parseJson } from '../../client/http/transport.ts';
-import type { AppliedPiece, MessageOutcomes } from '../../client/tables/batches/result.ts';
+import type { AppliedPiece } from '../../client/tables/batches/result.ts';
+import type { MessageOutcomes } from '../../client/tables/read/outcomes.ts';
 import type { TableRefusal } from '../../client/tables/read/read.ts';
 import { writeTarget } from '../frame/write-files.ts';
 

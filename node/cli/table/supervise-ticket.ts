@@ -1,8 +1,10 @@
 /** Decides what becomes of a command's ticket, and what the user hears about it. */
+
 import { shellWord } from '../../base/text.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
+import { claimOf } from '../frame/error.ts';
 import type { TicketFolder } from './tickets.ts';
 
 export async function ticketsOf(
@@ -55,6 +57,7 @@ export function superviseTicket(
     tickets.file() === ''
       ? null
       : `Run the same command again with the same data directory. While its ticket ${shellWord(tickets.file())} exists, the write cannot be applied twice.`;
+  output.informed(tickets.isOpened);
   output.repeating(() => (ticket.state === 'open' ? advice() : null));
   afterReport(async (isDelivered, isUnread) => {
     const { state } = ticket;
@@ -69,8 +72,7 @@ export function superviseTicket(
   return ticket;
 }
 
-/** An error from before the ticket was read says nothing about an interrupted command, so it loses its claim. */
+/** An error from before the ticket was read says nothing about an interrupted command. */
 export function hadNoEffect(error: unknown, tickets: TicketFolder): boolean {
-  if (!tickets.isOpened()) Reflect.deleteProperty(Object(error), 'mayBeApplied');
-  return Reflect.get(Object(error), 'mayBeApplied') === false;
+  return tickets.isOpened() && claimOf(error).mayBeApplied === false;
 }

@@ -10,6 +10,7 @@
  * Its first command also holds NAME.first, which tells that command from a retry. Other commands test that lock
  * by taking it, so they hold NAME.probe meanwhile, or they would mistake each other for the first command.
  */
+
 import { readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -19,8 +20,9 @@ import { flushFolder, makeFolder } from '../../base/folders.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { parseJson } from '../../client/http/transport.ts';
+import type { BatchTicket } from '../../client/tables/batches/follow.ts';
 import type { TicketKeeper } from '../../client/tables/batches/tickets.ts';
-import type { BatchTicket } from '../../client/tables/order/follow.ts';
+import type { CallTicket } from '../../client/tables/calls/network.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 
 const term = z.string().nullable().exactOptional();
@@ -52,7 +54,7 @@ const ticketSchema = z.object({
 
 export type TicketFolder = TicketKeeper & {
   /** For a transaction without an id. It takes over one abandoned ticket of an equal call, if there is any. */
-  readonly ofCall: (call: string) => TicketKeeper;
+  readonly ofCall: (call: string) => CallTicket;
   /** The path of such a ticket, or undefined. */
   readonly abandonedCall: (call: string) => Promise<string | undefined>;
   /** Call this once the user has been told the outcome of the batch. */
@@ -200,7 +202,7 @@ export async function ticketFolder(
         return own.file === '' ? undefined : read(own.name);
       },
       // A retry with another fuel limit is still a retry.
-      set: (_, ticket) => set(own.name, { ...ticket, terms: {} }),
+      set: (ticket) => set(own.name, { ...ticket, terms: {} }),
     }),
     abandonedCall: async (call) => {
       for (const name of await namesOfBatch(`call-${call}`))

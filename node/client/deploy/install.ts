@@ -1,4 +1,5 @@
 /** The one path by which a table on a network gets a program, or a definition's table gets rows from its owner. */
+
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { separatorOf, type TableHead } from '../../../protocol/ledger/tables/store.ts';
@@ -21,10 +22,10 @@ import { checkProgramSeparator } from '../tables/admin/definitions.ts';
 import { rowsOfNewTable } from '../tables/admin/load.ts';
 import { changesControl } from '../tables/admin/owners.ts';
 import type { EditGuard } from '../tables/batches/request.ts';
-import { writerDeps } from '../tables/batches/step-writer.ts';
-import { openWriter } from '../tables/calls/queue.ts';
+import { openCalls } from '../tables/calls/network.ts';
 import { checkInstallable, programOf } from '../tables/entry.ts';
 import type { NewTable, TableSettings } from '../tables/options.ts';
+import { writeError } from '../tables/order/outcome.ts';
 import { nullIfUnavailable } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 import type { OpenedVersion } from '../typed/access.ts';
@@ -101,9 +102,7 @@ async function withTarget<T>(
   use: (target: Omit<DeploymentTarget, 'install'>) => Promise<T>,
 ): Promise<T> {
   const access = deploymentAccess(session, table);
-  const { send, close } = openWriter(
-    writerDeps(session, table, { entry: 'transact', fuel: pieceFuel, program }),
-  );
+  const { send, close } = openCalls(session, table, { fuel: pieceFuel, program });
   return use({ access, send }).finally(() => Promise.all([close(), access.close()]));
 }
 
@@ -230,7 +229,7 @@ export function editGuard(): EditGuard {
         if (session.signal.aborted || !(cause instanceof ProtocolError)) throw cause;
         const isExplained = cause.code === 'TABLE_DEPLOY_UNFINISHED';
         const error = isExplained ? cause : unfinished(`${cause.code}: ${cause.message}`);
-        throw Object.assign(error, { mayBeApplied: true });
+        throw writeError(error, true);
       }
     },
   };

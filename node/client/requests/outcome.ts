@@ -15,7 +15,7 @@ import { anyAge } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { checkOptions } from '../options.ts';
 import { checkDeadline, DeadlinePassed, watchDeadline } from '../tables/order/deadline.ts';
-import { provedAfter } from '../tables/order/follow.ts';
+import { provedAfter } from '../tables/read/later-state.ts';
 import { provedRow } from '../tables/read/read.ts';
 import { type ReadSession, withSignal } from '../tables/session.ts';
 import { parseRequest } from './parse.ts';

@@ -1,9 +1,12 @@
-/** Decides which export of a table's program gets a batch, and whether a table can have that program. */
+/** Decides whether a table accepts a write, which export of its program gets it, and whether a table can have a program. */
+
 import { hex } from '../../../protocol/bytes.ts';
-import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
+import { mayWrite } from '../../../protocol/ledger/tables/lifecycle.ts';
+import type { TableHead, TransitionRequest } from '../../../protocol/ledger/tables/store.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
+import { cidView } from '../../api-schema/table-views.ts';
 import { abortable } from '../../base/async.ts';
 import { remembered } from '../../base/cache/memo.ts';
 import { exportsTransact } from '../../sandbox/executor/program.ts';
@@ -79,6 +82,34 @@ export async function entryFor(
       'the message for each row would go to step, and the lines to transact; send them as two batches, or choose the entry point step for both',
     );
   return chosen;
+}
+
+/** Rejects early what the ledger would reject, so that nothing is paid. */
+export function checkAccepted(
+  { account }: TableSession,
+  head: TableHead,
+  options: {
+    isEdit?: boolean | undefined;
+    expected?: number | undefined;
+    program?: string | undefined;
+  },
+): void {
+  const { isEdit = false, expected = null } = options;
+  if (!mayWrite(head, { writer: account, isEdit } as TransitionRequest))
+    throw new TableError(
+      'TABLE_NOT_WRITER',
+      `${hex(account)} may not ${isEdit ? 'edit' : 'write to'} the table ${head.name}`,
+    );
+  if (head.program === null && !isEdit)
+    throw new TableError('TABLE_NO_PROGRAM', `the table ${head.name} has no program`);
+  const program = head.program && cidView(head.program);
+  if ((options.program ?? program) !== program)
+    throw new TableError(
+      'TABLE_OTHER_PROGRAM',
+      `the table ${head.name} has the program ${program}`,
+    );
+  if (expected !== null && expected < head.version)
+    throw new TableError('TABLE_VERSION', `the table is at version ${head.version}`);
 }
 
 /** @throws TableError TABLE_BATCH_TOO_LONG */

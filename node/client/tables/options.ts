@@ -17,7 +17,8 @@ import {
 import type { TrustOption } from '../trust-option.ts';
 import type { TableFormatOptions } from './admin/formats.ts';
 import type { OwnerSettings } from './admin/owners.ts';
-import type { ApplyProgress, TransitionOptions } from './batches/apply.ts';
+import type { ApplyProgress } from './batches/follow.ts';
+import type { TransitionOptions } from './batches/request.ts';
 import type { WriteDeadline } from './order/deadline.ts';
 import type { TableAuditOptions } from './read/audit.ts';
 

@@ -21,7 +21,7 @@ import { ApiError } from '../http/error.ts';
 import type { Status } from '../http/http.ts';
 import { type TableEndpoints, tableEndpoints } from './endpoints.ts';
 import type { SpaceWarner } from './low-space.ts';
-import { asWriteError } from './order/write-error.ts';
+import { writeError } from './order/outcome.ts';
 import { type NodeSession, proveChange, readLatest } from './recency.ts';
 
 /** See `order/basis.ts`. Only the head is proved. The times are those of this computer. */
@@ -55,7 +55,7 @@ export interface TableSession
   readonly account: Uint8Array;
   /** By the address of the table. */
   readonly orderBases: Recent<OrderBasis>;
-  readonly basisReads: Map<string, Promise<OrderBasis | null>>;
+  readonly basisReads: Map<string, Promise<OrderBasis>>;
   /** By content id. Null after a failed download. */
   readonly programs: Recent<Promise<KnownProgram> | null>;
   readonly paceSearch: SearchPacer;
@@ -130,7 +130,7 @@ export async function orderAction(
     return outcome.price;
   }
   const error = new TableError(outcome.reason ?? 'TRANSACTION_FATE_UNKNOWN', outcomeText(outcome));
-  throw asWriteError(error, outcome.state !== 'gone');
+  throw writeError(error, outcome.state !== 'gone');
 }
 
 /** The table that an action changes at once. Any other change of a table ends with a receipt. */

@@ -9,6 +9,7 @@ import { checkedValue, type TableMessage } from '../../verifier/tables/batch.ts'
 import { TableError } from '../../verifier/tables/error.ts';
 import type { AppliedBatch } from '../tables/batches/result.ts';
 import { batchName, type TicketKeeper } from '../tables/batches/tickets.ts';
+import { writeError } from '../tables/order/outcome.ts';
 import type { BulkCallOptions, SentBatch, TableAccess, TicketedOptions } from './access.ts';
 import { beforeWrite } from './calls.ts';
 import { outlineIn } from './outline.ts';
@@ -95,7 +96,7 @@ export async function runBulkOperation(
   const { value, version } = await askFirst<PreparedBulk>(access, line, options).catch(
     (error: unknown) => {
       // This may be the retry of a batch whose ticket has not been looked at.
-      throw Object.assign(Object(error), tickets && { mayBeApplied: true });
+      throw writeError(error, tickets !== undefined);
     },
   );
   const each = { bulk: name, settings: value.settings, input };

@@ -10,7 +10,7 @@ import { parseRequest } from '../requests/parse.ts';
 import type { RequestSigner, SignedRequest } from '../requests/request.ts';
 import { signWithLifetime } from '../requests/requests.ts';
 import type { WriteDeadline } from '../tables/order/deadline.ts';
-import { asWriteError } from '../tables/order/write-error.ts';
+import { writeError } from '../tables/order/outcome.ts';
 import type { TableAccess } from './access.ts';
 import { callFailed, RefusalError } from './errors.ts';
 
@@ -45,12 +45,12 @@ export type OperationOutcome<Reply = unknown, Refusal = string> = {
     }
 );
 
-/** Marks the errors of work that comes before a write. */
+/** Runs work that comes before a write, and reports its failure as that of the write. */
 export async function beforeWrite<T>(work: () => Promise<T> | T, mayBeApplied = false): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    throw asWriteError(error, mayBeApplied);
+    throw writeError(error, mayBeApplied);
   }
 }
 
@@ -74,7 +74,7 @@ async function send(
   isRepeatable: boolean,
 ): Promise<OperationOutcome> {
   const sent = await access.send(line, deadline).catch((error: unknown) => {
-    throw isRepeatable ? asWriteError(error, true) : error;
+    throw isRepeatable ? writeError(error, true) : error;
   });
   const { version, prove, request, cause } = sent;
   const text = sent.refusal ?? request?.reason ?? null;
@@ -83,11 +83,11 @@ async function send(
     return { ok: true, reply: (sent.reply as CallReply).reply, version, repeated, prove };
   const isFinal = !isRepeatable || request !== undefined;
   if ((request?.status ?? cause) !== 'refused')
-    throw asWriteError(callFailed(line.key, text, sent.source), !isFinal);
+    throw writeError(callFailed(line.key, text, sent.source), !isFinal);
   const { refusal, reason } = readRefusal(text);
   // A caller would take an ordinary refusal to mean that nothing has happened.
   if (refusal === 'may-have-run')
-    throw asWriteError(
+    throw writeError(
       new TableError('TABLE_FATE_UNKNOWN', `${line.key} may have run: ${reason}`),
       true,
     );

@@ -1,4 +1,5 @@
 /** Gives a typed client its access to a table on a network. */
+
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
 import type { WatchRequest } from '../../api-schema/watched-spans.ts';
@@ -6,6 +7,7 @@ import { wait } from '../../base/async.ts';
 import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { carriedOutline } from '../../program/outline-section.ts';
+import type { TableMessage } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { mismatch } from '../http/blob-transfer.ts';
 import { ApiError, isBehind } from '../http/error.ts';
@@ -13,8 +15,9 @@ import { anyAge, type Recency } from '../http/proved.ts';
 import { nodeListOf } from '../http/transport.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { applyBatch } from '../tables/batches/apply.ts';
-import { writerDeps } from '../tables/batches/step-writer.ts';
-import { openWriter } from '../tables/calls/queue.ts';
+import { checkTerms } from '../tables/batches/request.ts';
+import type { WriterSendOptions } from '../tables/calls/message.ts';
+import { type CallWriterOptions, openCalls } from '../tables/calls/network.ts';
 import { checkedAnswer } from '../tables/endpoints.ts';
 import { fetchProgram, programOf } from '../tables/entry.ts';
 import { proveOutcome } from '../tables/read/outcome-proof.ts';
@@ -158,6 +161,23 @@ export function deploymentAccess(session: TableSession, table: Uint8Array): Tabl
   return accessThrough(async (...given) => (await openRows(...given)).version, session, table);
 }
 
+/** A writer of transactions, whose outcomes can each be proved alone. */
+export function provableCalls(
+  session: TableSession,
+  table: Uint8Array,
+  options: CallWriterOptions,
+) {
+  checkTerms({ fuel: options.fuel });
+  const writer = openCalls(session, table, options);
+  const send = async (line: TableMessage, sending: WriterSendOptions) => {
+    const outcome = await writer.send(line, sending);
+    const prove = async (): Promise<Uint8Array> =>
+      (await proveOutcome(session, table, outcome.receipt, outcome.line)).proof;
+    return { ...outcome, prove };
+  };
+  return { send, close: writer.close };
+}
+
 function accessThrough(
   open: typeof openLatest,
   session: TableSession,
@@ -165,7 +185,7 @@ function accessThrough(
   fuel?: bigint,
 ): TableAccess {
   const address = hex(table);
-  const writer = openWriter(writerDeps(session, table, { entry: 'transact', fuel }));
+  const writer = provableCalls(session, table, { fuel });
   const latest: TableAccess['latest'] = ({ signal, maxAgeMs, minVersion }) =>
     open(signal ? withSignal(session, signal) : session, table, { maxAgeMs, minVersion });
   return {
@@ -173,12 +193,7 @@ function accessThrough(
     writer: hex(session.account),
     latest,
     preferNextNode: () => nodeListOf(session.node)?.moveOn(),
-    send: async (line, options) => {
-      const outcome = await writer.send(line, options);
-      const prove = async (): Promise<Uint8Array> =>
-        (await proveOutcome(session, table, outcome.receipt, outcome.line)).proof;
-      return { ...outcome, prove };
-    },
+    send: writer.send,
     apply: async (batch, options) => {
       const entry = options.isEdit ? undefined : 'step';
       const applied = await applyBatch(session, table, batch, { ...options, entry });

@@ -9,8 +9,8 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import { openProject } from '../../../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
-import { writerDeps } from '../../../node/client/tables/batches/step-writer.ts';
-import { openWriter, type TableWriter } from '../../../node/client/tables/calls/queue.ts';
+import { openWriter, writerDeps } from '../../../node/client/tables/batches/step-writer.ts';
+import type { TableWriter } from '../../../node/client/tables/calls/message.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import {
   openSession,

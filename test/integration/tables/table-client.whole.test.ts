@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
-import type { BatchTicket } from '../../../node/client/tables/order/follow.ts';
+import type { BatchTicket } from '../../../node/client/tables/batches/follow.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';

@@ -11,7 +11,7 @@ import { ticketFolder } from '../../../node/cli/table/tickets.ts';
 import { ApiError } from '../../../node/client/http/error.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { applyBatch } from '../../../node/client/tables/batches/apply.ts';
-import type { BatchTicket } from '../../../node/client/tables/order/follow.ts';
+import type { BatchTicket } from '../../../node/client/tables/batches/follow.ts';
 import {
   openSession,
   openTables,

@@ -13,8 +13,8 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/tempo
 import { tableCommands } from '../../../node/cli/table/table.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
+import type { BatchTicket } from '../../../node/client/tables/batches/follow.ts';
 import { attemptTag } from '../../../node/client/tables/batches/ids.ts';
-import type { BatchTicket } from '../../../node/client/tables/order/follow.ts';
 import {
   openSession,
   openTables,

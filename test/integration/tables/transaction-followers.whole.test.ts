@@ -11,7 +11,7 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/tempo
 import { tableCommands } from '../../../node/cli/table/table.ts';
 import { verify } from '../../../node/cli/verify/verify.ts';
 import { createClient } from '../../../node/client/index.ts';
-import { provedOutcomes } from '../../../node/client/tables/batches/result.ts';
+import { provedOutcomes } from '../../../node/client/tables/read/outcomes.ts';
 import { provedReceipt } from '../../../node/client/tables/read/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { type MirrorDatabase, openDatabase } from '../../../node/mirror/database.ts';

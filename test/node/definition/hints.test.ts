@@ -1,5 +1,6 @@
 // Goal: a typed client computes the hint of each call, and no hint function can change a message or a result.
 // Method: a table in memory whose access notes what is sent, and hint functions that misbehave.
+
 import { defineData, defineTable } from 'anwansi/table';
 import fc from 'fast-check';
 import * as v from 'valibot';
@@ -8,13 +9,13 @@ import { emptyState, memoryAccess } from '../../../node/authoring/memory-table/m
 import { sourceProgram } from '../../../node/authoring/memory-table/source-sandbox.ts';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { hintByte, hintsOfPack } from '../../../node/client/tables/calls/hints.ts';
-import { openWriter } from '../../../node/client/tables/calls/queue.ts';
 import type { TableAccess } from '../../../node/client/typed/access.ts';
 import { typedClient } from '../../../node/client/typed/client.ts';
 import type { TableDefinition } from '../../../node/definition/types.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import stock from '../../support/definition/stock.ts';
+import { callWriter } from '../../support/tables/model-writer.ts';
 
 async function open<T extends TableDefinition>(definition: T) {
   const { publicKey } = devAccount(0);
@@ -91,7 +92,7 @@ test.each([
   ['north', 3],
 ])('with the hint %s, an order takes %i lines of a quarter of its size', async (hint, expected) => {
   const counts: number[] = [];
-  const writer = openWriter({
+  const writer = callWriter({
     isLarge: () => true,
     pages: () => 0,
     apply: async (bytes, count, { hints }) => {

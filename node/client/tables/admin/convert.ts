@@ -11,11 +11,12 @@ import { queueFee } from '../../../../protocol/ledger/tables/tables.ts';
 import { conversionRequest, isConversion } from '../../../../protocol/table/encoding/change.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { affordableBudget, conversionBudget } from '../batches/budget.ts';
+import { conversionBudget } from '../batches/budget.ts';
+import { followBatch } from '../batches/follow.ts';
 import type { TransitionOptions } from '../batches/request.ts';
 import { type AppliedBatch, costOf, resultOf } from '../batches/result.ts';
-import { followBatch } from '../order/follow.ts';
-import { asWriteError } from '../order/write-error.ts';
+import { affordableBudget } from '../order/budget.ts';
+import { writeError } from '../order/outcome.ts';
 import { latestHead, wrongAnswer } from '../read/read.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
 import { checkHasFormat2 } from './formats.ts';
@@ -68,7 +69,7 @@ export async function convertTable(
     const cost = await costOf(session, table, [{ proved, price }]);
     return { ...(await resultOf(session, table, proved, null, cost)), resumed: Boolean(begun) };
   } catch (error) {
-    throw asWriteError(error, isInDoubt);
+    throw writeError(error, isInDoubt);
   }
 }
 

@@ -17,7 +17,7 @@ import { featuresOf } from '../../../../protocol/versions.ts';
 import { poll } from '../../../base/async.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
-import { provedAfter } from '../order/follow.ts';
+import { provedAfter } from '../read/later-state.ts';
 import { wrongAnswer } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 

@@ -1,28 +1,16 @@
 /**
  * Takes a batch from its writer to its transition record. The public API is in `../tables.ts`.
  *
- * 1. `node/verifier/tables/batch.ts` checks every line, and `request.ts` the options, before anything is paid.
- * 2. `../local/sample.ts` runs a few messages locally, and `budget.ts` derives fuel and budget from them.
- * 3. `bulk.ts` uploads the batch and orders it with a random *tag*. Before sending the transaction, it
- *    issues a *ticket* with that tag, so an interrupted writer can find out if the batch was applied.
- * 4. `follow.ts` finds the record by the tag, or proves that there will be none. `result.ts` reads it.
+ * A batch is atomic. It is checked before anything is paid, and then goes by one of three routes:
  *
- * A small batch skips steps 2 and 3: `order.ts` sends it inside its transaction, as an
- * *order*. It takes those steps, as a *bulk batch*, only after a proof that it was too big for an order.
- * A *large order* comes between the two. `../calls/size.ts` chooses the fuel that it declares.
+ * - A short batch travels inside its transaction, as an *order* (`order.ts`). A *large order* declares its fuel.
+ * - A *bulk batch* is uploaded first, with fuel and budget from a local sample (`bulk.ts`). A short batch for a
+ *   step takes this route only after a proof that it was too big for an order (`attempts.ts`).
+ * - Transactions never go in bulk. On request, a long batch of them goes in *pieces* (`pieces.ts`).
  *
- * `entry.ts` decides whether the lines are *transactions*. Those always go as a large order, never in bulk.
- * On request, `pieces.ts` sends a long batch of them in several. `../local/sources.ts` finds where they have failed.
- *
- * `ids.ts` derives an order's tags from an idempotency key, and `../calls/queue.ts` packs many callers' messages
- * into orders. `tickets.ts` stops a retry that differs from its first attempt. `write-deadline.ts` limits
- * the wait. `attempts.ts` decides whether and how a batch is sent again. `fate.ts` knows whether it can have
- * been applied, and `write-error.ts` makes each error say so.
- *
- * `../local/dry-run.ts` runs a whole batch locally instead. `../read/audit.ts` checks how past versions were made.
- * `../read/read.ts` audits every row and result that is returned. Lists and status are not verified.
- * `../endpoints.ts` has the requests, `../session.ts` the shared state, and `../text.ts` the display strings.
- * `../legacy/` has what only table format 1 and rules 5 need.
+ * Each attempt has a *tag*, by which its record is found, or proved not to exist. A *ticket* with that tag is
+ * stored before the attempt is sent, so that an interrupted writer can find out what happened (`tickets.ts`).
+ * An *id* derives the tags from an idempotency key (`ids.ts`).
  *
  * The rules are in spec/protocol/table.md.
  */
@@ -32,63 +20,45 @@ import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { Semaphore } from '../../../base/async.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { guessedFuel, isLikelySmall } from '../calls/size.ts';
-import { checkFitsOneOrder, entryFor, type TableEntry } from '../entry.ts';
+import type { PackOptions } from '../calls/queue.ts';
+import { checkAccepted, checkFitsOneOrder, entryFor, type TableEntry } from '../entry.ts';
 import { withSources } from '../local/sources.ts';
-import {
-  type AttemptOutcome,
-  firstAttempt,
-  nextAttempt,
-  type WriteAttempt,
-} from '../order/attempts.ts';
 import { explainTimeout, type WriteDeadline, watchDeadline } from '../order/deadline.ts';
-import { type ApplyProgress, type BatchTicket, followBatch } from '../order/follow.ts';
-import { WriteFate } from '../order/outcome.ts';
-import {
-  callerTerms,
-  failureCodeOf,
-  type OrderRequest,
-  orderOutcome,
-  sendOrder,
-} from '../order/send.ts';
-import { asWriteError } from '../order/write-error.ts';
+import { type WriteResult, writeError } from '../order/outcome.ts';
+import { failureCodeOf, namesBatch } from '../read/outcomes.ts';
 import { provedHead } from '../read/read.ts';
 import { type TableSession, withSignal } from '../session.ts';
+import { type AttemptOutcome, firstAttempt, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { type NamedWork, nameOfBatch, type SendHooks, sendBulk } from './bulk.ts';
+import { WriteFate } from './fate.ts';
+import { type BatchTicket, followBatch } from './follow.ts';
 import { checkIdFits, sendWithId } from './ids.ts';
-import { applyInPieces } from './pieces.ts';
 import {
-  checkAccepted,
-  checkedRequest,
-  type GuardedOptions,
-  type TransitionOptions,
-} from './request.ts';
-import { type AppliedBatch, type BatchAttempt, costOf, namesBatch, resultOf } from './result.ts';
+  type BatchOrder,
+  guessedFuel,
+  isLikelySmall,
+  orderOutcome,
+  sendBatchOrder,
+} from './order.ts';
+import { applyInPieces } from './pieces.ts';
+import { checkedRequest, type GuardedOptions } from './request.ts';
+import { type AppliedBatch, type BatchAttempt, costOf, resultOf } from './result.ts';
 import {
   batchName,
   checkNoOtherRequest,
   checkSameVersion,
   idName,
-  type TicketKeeper,
   ticketTerms,
 } from './tickets.ts';
 
-export type { AppliedBatch, ApplyProgress, TicketKeeper, TransitionOptions };
-
 /** A writer also chooses the size of its orders, and limits its bulk batches. */
-type BatchOptions = GuardedOptions &
-  Pick<
-    OrderRequest,
-    'concurrentCount' | 'fuelMax' | 'hints' | 'isLean' | 'onFuel' | 'onOrdered'
-  > & {
-    readonly bulkSlots?: Semaphore;
-  };
+type BatchOptions = GuardedOptions & Pick<BatchOrder, 'pack'> & { readonly bulkSlots?: Semaphore };
 
 export async function applyBatch(
   session: TableSession,
   table: Uint8Array,
   batch: TableBatch | null,
-  options: BatchOptions,
+  options: GuardedOptions,
 ): Promise<AppliedBatch> {
   const fate = new WriteFate({ hasId: options.id !== undefined });
   try {
@@ -102,7 +72,28 @@ export async function applyBatch(
       return applied;
     });
   } catch (error) {
-    throw asWriteError(error, fate.mayBeApplied);
+    throw writeError(error, fate.mayBeApplied);
+  }
+}
+
+/** Applies the messages that a writer has packed, with no ticket and no source lines. It never rejects. */
+export async function applyPack(
+  session: TableSession,
+  table: Uint8Array,
+  batch: TableBatch,
+  options: BatchOptions & { readonly pack: PackOptions },
+): Promise<WriteResult<AppliedBatch>> {
+  const fate = new WriteFate({ hasId: false });
+  const work = { table, batch, each: null, named: null };
+  const sending = { ...options, fate, keep: () => {}, isRetry: false, caller: 'writer' } as const;
+  try {
+    const value = await withinDeadline(session, options.pack, async (timed) => {
+      const attempts = await sendUntilDecided(timed, work, sending);
+      return resultOf(timed, table, attempts.at(-1)!.proved, batch);
+    });
+    return { kind: 'applied', value };
+  } catch (error) {
+    return { kind: fate.mayBeApplied ? 'unknown' : 'no-effect', error };
   }
 }
 
@@ -167,7 +158,7 @@ async function applyWithId(
     keep: (ticket) => tickets?.set(name, { ...ticket, ...request, firstSentMs }),
     fate,
   });
-  const applied = await reportOf(session, work, options, attempts);
+  const applied = await reportOf(session, work, attempts);
   return { ...applied, repeated: attempts.at(-1)!.isRepeated };
 }
 
@@ -243,7 +234,7 @@ async function resume(
   if (proved?.order && work.batch && !namesBatch(proved, work.batch)) throw lostPieceError();
   if (proved?.record.outcome.kind !== 'done') return null;
   checkSameVersion(earlier, proved, options.expected);
-  return { ...(await reportOf(session, work, options, [{ proved, price: null }])), resumed: true };
+  return { ...(await reportOf(session, work, [{ proved, price: null }])), resumed: true };
 }
 
 type TicketState = {
@@ -266,20 +257,19 @@ async function sendAnew(
     keep: store,
     fate,
     isRetry,
+    caller: 'direct',
   });
-  return reportOf(session, work, options, attempts);
+  return reportOf(session, work, attempts);
 }
 
-/** A writer looks for source lines itself, after it has reported the other messages. */
 async function reportOf(
   session: TableSession,
   { table, batch }: NamedWork,
-  { concurrentCount }: BatchOptions,
   attempts: readonly BatchAttempt[],
 ): Promise<AppliedBatch> {
   const cost = await costOf(session, table, attempts);
   const applied = await resultOf(session, table, attempts.at(-1)!.proved, batch, cost);
-  return concurrentCount === undefined ? withSources(session, table, applied) : applied;
+  return withSources(session, table, applied);
 }
 
 async function currentEntry(
@@ -292,7 +282,9 @@ async function currentEntry(
   return { head, entry: await entryFor(session, head, { ...options, ...work }) };
 }
 
-type AttemptOptions = BatchOptions & SendHooks & { readonly isRetry: boolean };
+type AttemptOptions = BatchOptions &
+  SendHooks &
+  Pick<WriteAttempt, 'caller'> & { readonly isRetry: boolean };
 
 /** `error` is thrown unless another attempt follows. */
 type AttemptResult = {
@@ -325,16 +317,18 @@ async function sendUntilDecided(
   }
 }
 
-function firstAttemptOf({ batch, each }: NamedWork, options: BatchOptions): WriteAttempt {
-  const terms = callerTerms(options);
+function firstAttemptOf({ batch, each }: NamedWork, options: AttemptOptions): WriteAttempt {
+  const { caller, pack, budget } = options;
   const messageCount = batch?.count ?? 0;
   const prefersOrder = batch !== null && each === null && !options.isEdit;
   const largeFuelMax = prefersOrder ? guessedFuel(batch, options.fuel) : undefined;
-  const isChosen = terms.caller === 'writer' && (messageCount > 1 || options.fuelMax !== undefined);
-  const startsLarge = prefersOrder && !isChosen && !isLikelySmall(batch);
-  const fuelMax = startsLarge ? largeFuelMax : options.fuelMax;
+  const isChosen = caller === 'writer' && (messageCount > 1 || pack?.fuelMax !== undefined);
+  const startsLarge = prefersOrder && !isChosen && !isLikelySmall(batch.bytes.length, batch.count);
+  const fuelMax = startsLarge ? largeFuelMax : pack?.fuelMax;
   return firstAttempt({
-    ...terms,
+    caller,
+    budget,
+    isProgramPinned: options.program !== undefined,
     hasId: false,
     messageCount,
     prefersOrder,
@@ -351,7 +345,7 @@ async function sendAsOrder(
 ): Promise<AttemptResult> {
   assert(batch !== null, 'an order has messages');
   const check = (head: TableHead): void => checkAccepted(session, head, options);
-  const sent = await sendOrder(session, { ...options, table, batch, check }, attempt);
+  const sent = await sendBatchOrder(session, { ...options, table, batch, check }, attempt);
   if (sent === null) return { outcome: { kind: 'needs-bulk' } };
   return { outcome: orderOutcome(sent), ended: sent };
 }
@@ -374,7 +368,7 @@ async function sendInBulk(
   }
   // The ticket keeps the name of the caller's batch, so a retry finds it without this check.
   const batch = (await options.guard?.check(session, { ...work, head })) ?? work.batch;
-  const named = batch === work.batch ? work.named : nameOfBatch(batch);
+  const named = (batch === work.batch && work.named) || nameOfBatch(batch);
   const sent = await sendBulk(session, { ...work, head, batch, named }, { ...options, budget });
   return sent instanceof TableError
     ? { outcome: { kind: 'bulk-ended', code: sent.code }, error: sent }

@@ -1,23 +1,14 @@
 /** Chooses a message's fuel limit and a transition's budget, using the ledger's own jobs and escrows. */
 
 import { minBigInt } from '../../../../protocol/big-integers.ts';
-import { hex } from '../../../../protocol/bytes.ts';
 import { contractsOf, machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
 import { type MeasuredSize, tableDepositOf } from '../../../../protocol/ledger/tables/deposit.ts';
-import { orderFee } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import type { TableHead, TableRun } from '../../../../protocol/ledger/tables/store.ts';
 import { gatherTask, stepTask } from '../../../../protocol/ledger/tables/task.ts';
 import type { TableTask, TaskLedger } from '../../../../protocol/ledger/tasks/store.ts';
-import { orderSizeOf, type TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import type { TableFormat } from '../../../../protocol/table/encoding/format.ts';
 import {
-  orderCharges,
-  orderGrowthMax,
-  orderLimitsOf,
-} from '../../../../protocol/table/encoding/orders.ts';
-import {
-  callBaseFuel,
   messageFuelMax,
   partCountMax,
   roundBytesMax,
@@ -26,10 +17,8 @@ import {
 import { rowWorkBytes } from '../../../../protocol/table/encoding/trie-rounds.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
 import { partCostMin, rowCost } from '../../../../protocol/table/trie/gather.ts';
-import { TableError } from '../../../verifier/tables/error.ts';
-import { listFuelOf, pagedWork } from '../legacy/paged-writes.ts';
+import { pagedWork } from '../legacy/paged-writes.ts';
 import type { TransitionForecast } from '../local/sample.ts';
-import type { OrderBasis, TableSession } from '../session.ts';
 
 /** A message may use this many times the fuel of the most expensive sampled message. */
 const fuelFactor = 3n;
@@ -39,62 +28,6 @@ const messageFuelMin = 2n ** 14n;
 /** The bytes of the shortest row, and those that a line of a part needs for the number of its sender. */
 const rowBytesMin = 8;
 const senderBytes = 10;
-
-/** The weight that a large order is expected to add at most, for each byte of its lines. */
-const lineGrowthFactor = 32;
-
-/** Reserved for the transaction itself, as a multiple of the price. Its cost rises under load. */
-const transactionPrices = 256n;
-
-/** Chooses a budget from `least` to `ample`. @throws TableError TRANSACTION_TOKENS */
-export function affordableBudget(
-  { genesis, account }: TableSession,
-  { tokens, fee, least, ample }: Readonly<Record<'tokens' | 'fee' | 'least' | 'ample', bigint>>,
-  concurrentCount = 1,
-): bigint {
-  const needed = least + fee + transactionPrices * machinePrice({ genesis });
-  if (tokens < needed)
-    throw new TableError(
-      'TRANSACTION_TOKENS',
-      `account ${hex(account)} has ${tokens} tokens and needs ${needed}; unused tokens are refunded`,
-    );
-  // Leave half of the spare tokens for the account's other work.
-  return ample > least
-    ? minBigInt(ample, least + (tokens - needed) / BigInt(2 * concurrentCount))
-    : least;
-}
-
-/** By default, enough for all the fuel that the order may use. @throws TableError TRANSACTION_TOKENS */
-export function orderBudget(
-  session: TableSession,
-  { head, status, tokens }: OrderBasis,
-  { lines, hints, fuelMax }: Pick<TableChangeOf<'order'>, 'lines' | 'hints' | 'fuelMax'>,
-  {
-    budget: given,
-    concurrentCount,
-  }: { readonly budget?: bigint | undefined; readonly concurrentCount?: number | undefined },
-): bigint {
-  const price = machinePrice({ genesis: session.genesis });
-  // A lane needs at most one seat more than consensus tolerates as faulty.
-  const rate = price * BigInt(Math.ceil(status.seats / 3));
-  const listFuel = listFuelOf(head);
-  const order = { lines, hints: hints ?? null, ...orderSizeOf(fuelMax) };
-  const growthMax = orderGrowthMax + (order.size === 'large' ? lineGrowthFactor * lines.length : 0);
-  const charge = (fuel: bigint, growth: number): bigint => {
-    const { work, deposit } = orderCharges({ rate, price }, { fuel: listFuel + fuel, growth });
-    return work + deposit;
-  };
-  return affordableBudget(
-    session,
-    {
-      tokens,
-      fee: orderFee(order, price),
-      least: given ?? charge(2n * callBaseFuel, 0),
-      ample: given ?? charge(orderLimitsOf(order).fuel, growthMax),
-    },
-    concurrentCount,
-  );
-}
 
 export function fuelFor({ fuel, rounds }: TransitionForecast): bigint {
   const most = Math.max(16, ...rounds.map(({ messages }) => messages));

@@ -14,16 +14,17 @@ import { freshNonce } from '../../../api-schema/nonce.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkApproved, checkUndecided } from '../admin/owners.ts';
 import { forecastOf, type SampledWork, type TransitionForecast } from '../local/sample.ts';
-import { followBatch } from '../order/follow.ts';
-import type { OrderRequest } from '../order/send.ts';
+import { affordableBudget } from '../order/budget.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
-import { affordableBudget, budgetFor, fuelFor, withReserve } from './budget.ts';
+import { budgetFor, fuelFor, withReserve } from './budget.ts';
+import { followBatch } from './follow.ts';
+import type { BatchOrder } from './order.ts';
 import type { TransitionOptions } from './request.ts';
 import type { BatchAttempt } from './result.ts';
 
 type Work = Omit<SampledWork, 'rounds'>;
 export type NamedWork = Omit<Work, 'head'> & { readonly named: TransitionRequest['batch'] };
-export type SendHooks = Pick<OrderRequest, 'keep' | 'fate'>;
+export type SendHooks = Pick<BatchOrder, 'keep' | 'fate'>;
 
 export const nameOfBatch = (batch: Work['batch']): NamedWork['named'] =>
   batch && { cid: blobCid(batch.bytes), bytes: batch.bytes.length };

@@ -28,21 +28,19 @@ import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { awaitChainTime } from '../../http/catch-up.ts';
 import { declaredFuel } from '../calls/size.ts';
 import { isUnsent, lacksLargeOrders } from '../legacy/long-batch.ts';
-import { firstAttempt, isOutcomeOfId, nextAttempt, type WriteAttempt } from '../order/attempts.ts';
 import { findOrder, followOrder } from '../order/follow.ts';
-import {
-  callerTerms,
-  failureCodeOf,
-  fitsOrder,
-  type OrderRequest,
-  orderOutcome,
-  type SentOrder,
-  sendOrder,
-  takesLargeOrders,
-} from '../order/send.ts';
+import { failureCodeOf, namesBatch } from '../read/outcomes.ts';
 import { provedHead } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import { namesBatch } from './result.ts';
+import { firstAttempt, isOutcomeOfId, nextAttempt, type WriteAttempt } from './attempts.ts';
+import {
+  type BatchOrder,
+  fitsOrder,
+  orderOutcome,
+  type SentOrder,
+  sendBatchOrder,
+  takesLargeOrders,
+} from './order.ts';
 
 const idBytesMax = 200;
 /** Chain time can lag, so an order can end this many milliseconds before the clock time of its call. */
@@ -50,7 +48,7 @@ const startMarginMs = 90_000;
 /** How much earlier the first call may have been, if the caller does not say. */
 const idWindowMs = 300_000;
 
-export type IdRequest = OrderRequest & {
+export type IdRequest = BatchOrder & {
   readonly id: string;
   /** The time of the first call on any computer, if the caller knows it. */
   readonly firstSentMs?: number | undefined;
@@ -73,7 +71,9 @@ export async function sendWithId(
     throw new TableError('TABLE_MALFORMED', 'the time of the first attempt must be in the past');
   await checkFitsFormat(session, request);
   let attempt = firstAttempt({
-    ...callerTerms(request),
+    caller: 'direct',
+    isProgramPinned: request.program !== undefined,
+    budget: request.budget,
     hasId: true,
     messageCount: batch.count,
     prefersOrder: true,
@@ -229,8 +229,20 @@ async function sendAttempt(
     if (proved !== null) return repeatOf(proved);
   }
   assert(provedStartMs >= startMs, 'a start only moves forward');
-  const sharedTag = { tag, fromMs, untilMs: provedStartMs + keptOutcomes.ms };
-  const sent = await sendOrder(session, { ...request, sharedTag }, attempt);
+  const keep: IdRequest['keep'] = (ticket) => {
+    if (ticket.latestMs >= provedStartMs + keptOutcomes.ms)
+      throw new TableError(
+        'TABLE_FATE_UNKNOWN',
+        "the time in which this id is safe has passed, by this computer's clock, and its outcome was not found",
+      );
+    if (ticket.earliestMs! < fromMs)
+      throw new TableError(
+        'NETWORK_TIME_BEHIND',
+        "chain time is more than a minute behind this computer's clock, so an id would not be safe",
+      );
+    return request.keep(ticket);
+  };
+  const sent = await sendBatchOrder(session, { ...request, sharedTag: tag, keep }, attempt);
   if (sent !== null) return sent;
   throw attempt.number === 0
     ? new TableError('TRANSACTION_UNSUPPORTED', 'an id needs protocol version 5')

@@ -10,11 +10,11 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { explainTimeout } from '../order/deadline.ts';
-import type { BatchTicket, PiecesDone } from '../order/follow.ts';
-import type { WriteFate } from '../order/outcome.ts';
 import type { TableSession } from '../session.ts';
 import { piecesText } from '../text.ts';
 import { sumOfCosts } from './cost.ts';
+import type { WriteFate } from './fate.ts';
+import type { BatchTicket, PiecesDone } from './follow.ts';
 import type { TransitionOptions } from './request.ts';
 import type { AppliedBatch, AppliedPiece } from './result.ts';
 

@@ -1,20 +1,17 @@
 /** The options of a batch, and the checks that reject it before anything is paid. */
-import { hex } from '../../../../protocol/bytes.ts';
-import { mayWrite } from '../../../../protocol/ledger/tables/lifecycle.ts';
-import type { TableHead, TransitionRequest } from '../../../../protocol/ledger/tables/store.ts';
+import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import {
   eachBytesMax,
   messageFuelMax,
   roundCountMax,
 } from '../../../../protocol/table/encoding/rounds.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
-import { cidView } from '../../../api-schema/table-views.ts';
 import { checkedValue, type TableBatch } from '../../../verifier/tables/batch.ts';
-import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
+import { refuseFlaws } from '../../../verifier/tables/error.ts';
 import { type TableEntry, tableEntries } from '../entry.ts';
 import { checkDeadline, type WriteDeadline } from '../order/deadline.ts';
-import type { ApplyProgress } from '../order/follow.ts';
 import type { TableSession } from '../session.ts';
+import type { ApplyProgress } from './follow.ts';
 import type { AppliedPiece } from './result.ts';
 import type { TicketKeeper } from './tickets.ts';
 
@@ -128,27 +125,4 @@ export function checkTerms(options: TransitionOptions): void {
     budget < 0n && 'the budget must not be negative',
     !(Number.isSafeInteger(expected) && expected >= 0) && 'the version must be a whole number',
   ]);
-}
-
-export function checkAccepted(
-  { account }: TableSession,
-  head: TableHead,
-  options: TransitionOptions,
-): void {
-  const { isEdit = false, expected = null } = options;
-  if (!mayWrite(head, { writer: account, isEdit } as TransitionRequest))
-    throw new TableError(
-      'TABLE_NOT_WRITER',
-      `${hex(account)} may not ${isEdit ? 'edit' : 'write to'} the table ${head.name}`,
-    );
-  if (head.program === null && !isEdit)
-    throw new TableError('TABLE_NO_PROGRAM', `the table ${head.name} has no program`);
-  const program = head.program && cidView(head.program);
-  if ((options.program ?? program) !== program)
-    throw new TableError(
-      'TABLE_OTHER_PROGRAM',
-      `the table ${head.name} has the program ${program}`,
-    );
-  if (expected !== null && expected < head.version)
-    throw new TableError('TABLE_VERSION', `the table is at version ${head.version}`);
 }

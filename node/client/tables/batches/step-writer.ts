@@ -1,48 +1,205 @@
-/** Connects a writer to a table on a network. */
+/**
+ * The writer for any table: it shares the queue of `../calls/`, and adds what messages for a step need.
+ *
+ * One such message can fail its whole order, so a failed pack is divided until that message is alone
+ * (`culprits.ts`). A message can also become several, which is its *fan-out* and limits the size of an order.
+ * A message that fits into no order goes as a bulk batch.
+ */
 import { hex } from '../../../../protocol/bytes.ts';
+import {
+  notSmallCode,
+  orderBytesMax,
+  orderFuelMax,
+  orderMessageCountMax,
+} from '../../../../protocol/table/encoding/orders.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
+import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { semaphore, sharedSignal } from '../../../base/async.ts';
-import type { WriterDeps } from '../calls/queue.ts';
-import { withSources } from '../local/sources.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import type { AppliedPack, TableWriter } from '../calls/message.ts';
+import { callDeps } from '../calls/network.ts';
+import {
+  CallPacker,
+  type OrderFuel,
+  type PackLimits,
+  type Recovery,
+  type WriterPack,
+} from '../calls/packer.ts';
+import { WriteQueue, type WriterDeps } from '../calls/queue.ts';
+import { CountSearch, declaredFuel, rememberedCount } from '../calls/size.ts';
 import { checkCall } from '../options.ts';
-import { hasLargeOrders, waitsForDownSeat } from '../order/basis.ts';
-import { checkDeadline, explainTimeout } from '../order/deadline.ts';
-import { isOrderQueued } from '../order/follow.ts';
+import { hasLargeOrders } from '../order/basis.ts';
+import { checkDeadline } from '../order/deadline.ts';
+import { resendCountMax, tableWideCodes, tooLargeCodes } from '../order/retry.ts';
+import type { MessageOutcomes } from '../read/outcomes.ts';
 import type { TableSession } from '../session.ts';
-import { applyBatch } from './apply.ts';
+import { applyPack } from './apply.ts';
+import { failureRate, inParts, isolatingParts } from './culprits.ts';
+import { assumedFanOut, isLikelySmall } from './order.ts';
 import { checkTerms, type TransitionOptions } from './request.ts';
-import { outcomesOf } from './result.ts';
+
+/** After an order has run out of fuel, its messages get this many times as much. */
+const boostFactor = 4;
+/** A group may read 2,048 pages before an order begins, and the order fails above 4,096 (Z121). */
+const pagedMessageCountMax = 2_048;
 
 export type WriterOptions = Pick<
   TransitionOptions,
   'program' | 'entry' | 'fuel' | 'timeoutMs' | 'signal'
 >;
 
+/** Whether the network has large orders, and the table's number of pages, as far as is known. */
+export type StepWriterDeps = WriterDeps & {
+  readonly isLarge: () => boolean;
+  readonly pages: () => number;
+};
+
+/** With `fuelMin`, the pack goes as a large order, and each message is expected to use at least that. */
+type StepPack = WriterPack & { readonly fuelMin?: number | undefined };
+
 export function writerDeps(
   session: TableSession,
   table: Uint8Array,
   options: WriterOptions,
-): WriterDeps {
+): StepWriterDeps {
   checkCall('tables.writer', options);
   checkDeadline(options);
-  const { program, entry, fuel } = options;
+  const { program, entry, fuel, timeoutMs, signal } = options;
   checkTerms({ entry, fuel });
   const shared = { program, entry, fuel, bulkSlots: semaphore(1) };
-  const name = hex(table);
-  const basis = () => session.orderBases.get(name);
+  const basis = () => session.orderBases.get(hex(table));
   return {
-    signal: session.signal,
-    deadline: {
-      timeoutMs: options.timeoutMs,
-      signal: options.signal && sharedSignal(options.signal),
-    },
+    ...callDeps(session, table, { program }),
+    send: (bytes, count, pack) =>
+      applyPack(session, table, { bytes, count, lineOf: (line) => line }, { ...shared, pack }),
+    deadline: { timeoutMs, signal: signal && sharedSignal(signal) },
     isLarge: () => hasLargeOrders(session, basis()?.status),
     pages: () => basis()?.head.pages ?? 0,
-    isSeatDown: () => waitsForDownSeat(basis()?.status),
-    isQueued: (tag) => isOrderQueued(session, table, tag),
-    apply: (bytes, count, own) =>
-      applyBatch(session, table, { bytes, count, lineOf: (line) => line }, { ...shared, ...own }),
-    outcomesOf: (applied) => outcomesOf(session, table, applied),
-    withSources: (applied) => withSources(session, table, applied),
-    explain: (reason) => explainTimeout(session.node, reason),
   };
+}
+
+export function openWriter(deps: StepWriterDeps): TableWriter {
+  const packs = new WeakMap<AppliedPack, Uint8Array>();
+  const send: WriterDeps['send'] = async (bytes, count, options) => {
+    const result = await deps.send(bytes, count, options);
+    if (result.kind !== 'applied') return result;
+    try {
+      const value = { ...result.value, ...ownRefusals(result.value, result.value, bytes) };
+      packs.set(value, bytes);
+      return { kind: 'applied', value };
+    } catch (error) {
+      return { kind: 'unknown', error };
+    }
+  };
+  const outcomesOf: WriterDeps['outcomesOf'] = async (applied) =>
+    ownRefusals(applied, await deps.outcomesOf(applied), packs.get(applied)!);
+  return new WriteQueue({ ...deps, send, outcomesOf }, new StepPacker(deps));
+}
+
+/** A step that is not written with our runtime can refuse without naming a line, or name another row's. */
+function ownRefusals(
+  { version, refused }: AppliedPack,
+  outcomes: MessageOutcomes,
+  bytes: Uint8Array,
+): MessageOutcomes {
+  if (!outcomes.refusals?.length) return outcomes;
+  const lines = linesOfBytes(bytes);
+  const refusals =
+    lines.length === 1 ? [{ ...outcomes.refusals.at(-1)!, line: 1 }] : outcomes.refusals;
+  if (
+    refusals.every(
+      ({ line, key }) => line && line <= lines.length && textAt(lines[line - 1]!) === key,
+    )
+  )
+    return { ...outcomes, refusals };
+  const message = `version ${version} refused ${refused} of the order's ${lines.length} messages, but it is not known which`;
+  throw new TableError('TABLE_FATE_UNKNOWN', message);
+}
+
+class StepPacker extends CallPacker {
+  declare protected readonly deps: StepWriterDeps;
+  /** For a network that has only small orders. */
+  readonly #smallCounts = new CountSearch();
+  readonly #failures = failureRate();
+  readonly #fanOuts: number[] = [];
+
+  /** The highest among recent orders. Before the first small order, it is that of a transfer. */
+  get #fanOut(): number {
+    if (this.#fanOuts.length > 0) return Math.max(...this.#fanOuts);
+    return this.deps.isLarge() ? assumedFanOut : 2;
+  }
+
+  override get queuedCountMax(): number {
+    return this.deps.isLarge() ? super.queuedCountMax : 4_096;
+  }
+
+  override limits(): PackLimits {
+    const { isLarge, pages } = this.deps;
+    const { proven, target, bytes } = isLarge()
+      ? super.limits()
+      : {
+          proven: this.#smallCounts.proven(1),
+          target: this.#smallCounts.target,
+          bytes: orderBytesMax,
+        };
+    const largeMax =
+      pages() > pagedMessageCountMax ? pagedMessageCountMax : largeOrderLimits.messages / 2;
+    const fitting = Math.floor((isLarge() ? largeMax : orderMessageCountMax) / this.#fanOut);
+    const countMax = Math.min(Math.max(1, fitting), this.#failures.countMax());
+    return { proven: Math.min(proven, countMax), target: Math.min(target, countMax), bytes };
+  }
+
+  override fuelOf(pack: StepPack, byteCount: number): OrderFuel {
+    if (!this.deps.isLarge()) return { fuelMax: undefined, isLean: false };
+    const { length } = pack.messages;
+    const fuel = this.#fuel(pack);
+    if (pack.fuelMin === undefined && isLikelySmall(byteCount, length, fuel, this.#fanOut))
+      return { ...super.fuelOf(pack, byteCount), fuelMax: undefined };
+    return { fuelMax: declaredFuel(length, fuel), isLean: false };
+  }
+
+  #fuel({ fuelMin = 0 }: StepPack): number {
+    return Math.max(fuelMin, this.estimate.fuel);
+  }
+
+  override succeeded(pack: StepPack, applied: AppliedPack, usedFuel: number | null): void {
+    const { length } = pack.messages;
+    const used = usedFuel ?? length * this.#fuel(pack);
+    if (this.#fanOuts.push(applied.messages / length) > rememberedCount) this.#fanOuts.shift();
+    (this.deps.isLarge() ? this.counts : this.#smallCounts).succeeded(length);
+    this.estimate.measured(length, used);
+    this.#failures.ended(length, false);
+  }
+
+  /** `applyPack` has already sent the pack again after an outage, or to a new program. */
+  override failed(
+    pack: StepPack,
+    error: TableError,
+    order: OrderFuel,
+    usedFuel: number | null,
+  ): Recovery {
+    const { messages, fuelMin } = pack;
+    const { length: count } = messages;
+    if (error.detail.entry === 'transact')
+      return super.failed({ messages, resendCount: resendCountMax }, error, order, usedFuel);
+    if (count === 1 || tableWideCodes.test(error.code)) return null;
+    const isLarge = this.deps.isLarge();
+    const fuel = this.#fuel(pack);
+    // A step that loops and a lack of fuel look alike: both use up what the order has declared.
+    const hasUsedAll = 2 * (usedFuel ?? count * fuel) >= (order.fuelMax ?? orderFuelMax);
+    const lacksFuel = isLarge && error.code === notSmallCode && hasUsedAll;
+    const stepPacks = (parts: readonly WriterPack['messages'][], least?: number): StepPack[] =>
+      parts.map((part) => ({ messages: part, fuelMin: least }));
+    if (tooLargeCodes.includes(error.code) && !lacksFuel) {
+      if (isLarge && order.fuelMax === undefined) return stepPacks([messages], fuel);
+      (isLarge ? this.counts : this.#smallCounts).exceeded(count);
+      return 'requeue';
+    }
+    if (!isLarge) return stepPacks(inParts(messages, Math.ceil(count / 2)));
+    this.#failures.ended(count, !lacksFuel);
+    if (lacksFuel) this.estimate.assumed = Math.max(this.estimate.assumed, boostFactor * fuel);
+    const countMax = Math.min(count, this.#failures.countMax());
+    const parts = isolatingParts(messages, error.detail).flatMap((one) => inParts(one, countMax));
+    return stepPacks(parts, lacksFuel ? boostFactor * fuel : fuelMin);
+  }
 }

@@ -10,10 +10,10 @@ import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
 import { cidView } from '../../../api-schema/table-views.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
-import { type BatchTicket, followBatch, type TicketTerms } from '../order/follow.ts';
-import type { WriteFate } from '../order/outcome.ts';
 import type { ProvedRecord } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
+import type { WriteFate } from './fate.ts';
+import { type BatchTicket, followBatch, type TicketTerms } from './follow.ts';
 
 declare module '../../../verifier/tables/error.ts' {
   interface TableErrorDetail {

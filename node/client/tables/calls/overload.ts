@@ -9,7 +9,7 @@
  * a saturated table can run within that wait. Messages then wait much less, so their callers learn of it early.
  */
 import { orderBytesMax } from '../../../../protocol/table/encoding/orders.ts';
-import { backlogBytesMin } from './backlog.ts';
+import { backlogBytesMin } from './pace.ts';
 
 /** The share of its timeout for which a message may wait. */
 const waitShare = { usual: 1 / 2, overloaded: 1 / 6 };

@@ -1,165 +1,278 @@
-/** Queues the messages of concurrent callers for one table. `packs.ts` sends the queue in orders. */
+/**
+ * Queues the messages of concurrent callers for one table, sends them in orders, and gives each its outcome.
+ *
+ * An order costs about the same with one message as with many, so messages travel in *packs*. A full pack is
+ * sent at once. Only a few packs that are not full are under way together, so the others fill while they wait.
+ * A transaction that fails does not fail its order, and an order that fails has no effect.
+ *
+ * `packer.ts` sizes the packs, `pace.ts` and `overload.ts` hold them back, and `network.ts` makes each an order.
+ */
 
 import Denque from 'denque';
 import { assert } from '../../../../protocol/assert.ts';
-import { bytesOfLines } from '../../../../protocol/table/row.ts';
-import { checkedLine, type TableMessage } from '../../../verifier/tables/batch.ts';
+import { joinBytes } from '../../../../protocol/bytes.ts';
+import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { failureRate } from '../batches/culprits.ts';
-import { orderSize } from '../batches/order-size.ts';
-import { checkCall } from '../options.ts';
-import { checkDeadline, type WriteDeadline, watchDeadline } from '../order/deadline.ts';
-import { asWriteError } from '../order/write-error.ts';
-import { abandonedOrders } from './abandoned.ts';
-import { writerBacklog } from './backlog.ts';
-import { hintByte } from './hints.ts';
-import { overloadGuard } from './overload.ts';
+import { hasReceipt, type WriteResult, writeError } from '../order/outcome.ts';
+import type { OrderHooks } from '../order/send.ts';
+import { hintsOfPack } from './hints.ts';
 import {
+  type AppliedPack,
+  type OutcomeDeps,
   type QueuedMessage,
-  startPack,
-  type WriteOutcome,
-  type WriterDeps,
-  type WriterState,
-} from './packs.ts';
-import { sendWindow } from './send-window.ts';
-import { largeSize } from './size.ts';
+  queuedMessage,
+  report,
+  type TableWriter,
+} from './message.ts';
+import { overloadGuard } from './overload.ts';
+import { AbandonedOrders, ByteWindow, backlogWindow, lineWindow } from './pace.ts';
+import type { CallPacker, OrderFuel, PackerDeps, WriterPack } from './packer.ts';
 
-export type { WriteOutcome, WriterDeps };
+export const writerOrderCountMax = 128;
+/** For orders that are not full. While a validator is down, a message that misses a group may lose a whole deadline. */
+const partialCountMax = { usual: 4, seatDown: 12 };
+/** The places in the table's queue from which no further pack is begun. A writer can get 768 (Z120). */
+const placeCountMax = 720;
+/** A shorter order does not count in the line's window, which saves the requests that tell when it leaves. */
+const unpacedBytesMax = 1_024;
 
-/** The number of unsent messages from which `ready` waits, by the size of the network's orders. */
-const queuedCountMax = { small: 4_096, large: 16_384 };
-
-/** The options of one message of a writer. */
-export type WriterSendOptions = WriteDeadline & {
-  /**
-   * What this transaction has in common with others, such as a warehouse. Transactions with equal hints run in
-   * the same part of their group. A hint never changes a result, and is not sent before rules 7.
-   */
-  readonly hint?: string | number | null | undefined;
-};
-
-/** Sends the messages of any number of concurrent callers to one table. */
-export type TableWriter = {
-  /**
-   * Rejects with a {@link WriteError}. Messages of concurrent calls are applied in any order.
-   * @param options - Default: those of the writer.
-   */
-  readonly send: (
-    message: Pick<TableMessage, 'key' | 'message'>,
-    options?: WriterSendOptions,
-  ) => Promise<WriteOutcome>;
-  /** Resolves when few messages are queued. Await it before each `send` that you do not await. */
-  readonly ready: () => Promise<void>;
-  /** Refuses further messages, and resolves when all earlier ones have their outcome. */
-  readonly close: () => Promise<void>;
-};
-
-export function openWriter(deps: WriterDeps): TableWriter {
-  const { now = () => performance.now() } = deps;
-  const writer: WriterState = {
-    deps,
-    queue: new Denque(),
-    resends: new Denque(),
-    small: orderSize(),
-    large: largeSize(deps.pages),
-    failures: failureRate(),
-    window: sendWindow(now),
-    backlog: writerBacklog(now),
-    abandoned: abandonedOrders(deps.isQueued, now),
-    overload: overloadGuard(now),
-    running: { all: 0, partial: 0, trials: 0, places: 0, checks: 0 },
-    mayBeLean: true,
-    schedule: () => schedule(),
+export type PackOptions = OrderFuel &
+  OrderHooks & {
+    readonly hints: Uint8Array;
+    /** How many such orders share the account's tokens. */
+    readonly orderCount: number;
+    readonly signal: AbortSignal | undefined;
   };
-  const { queue, resends, running } = writer;
-  const waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
-  let isScheduled = false;
-  let isClosed = false;
 
-  const isReady = (): boolean =>
-    queue.length < queuedCountMax.small || (queue.length < queuedCountMax.large && deps.isLarge());
-  const pump = (): void => {
-    isScheduled = false;
-    for (let hasStarted = true; hasStarted; ) hasStarted = startPack(writer);
-    const waitingCount = queue.length + resends.length;
-    assert(waitingCount === 0 || running.all > 0, 'a waiting message has an order to wait for');
-    if (waitingCount === 0) writer.overload.drained();
-    if (isReady()) for (const wake of waiting.ready.splice(0)) wake();
-    if (running.all === 0) for (const wake of waiting.close.splice(0)) wake();
+export type WriterDeps = OutcomeDeps &
+  PackerDeps & {
+    /** Sends one order. It never rejects. */
+    readonly send: (
+      bytes: Uint8Array,
+      count: number,
+      options: PackOptions,
+    ) => Promise<WriteResult<AppliedPack>>;
+    /** Whether the node says that the order with this tag is waiting or running. */
+    readonly isQueued?: (tag: string) => Promise<boolean>;
+    /** A monotonic clock in milliseconds. */
+    readonly now?: () => number;
   };
+
+export class WriteQueue implements TableWriter {
+  readonly #deps: WriterDeps;
+  readonly #packer: CallPacker;
+  readonly #queue = new Denque<QueuedMessage>();
+  /** What follows failed packs. It goes before the queue. */
+  #resends: WriterPack[] = [];
+  readonly #now = (): number => this.#deps.now?.() ?? performance.now();
+  readonly #line = new ByteWindow(lineWindow, this.#now);
+  readonly #backlog = new ByteWindow(backlogWindow, this.#now);
+  readonly #overload = overloadGuard(this.#now);
+  readonly #abandoned = new AbandonedOrders();
+  /** The tasks under way, in all and by kind, and the places that their orders take in the table's queue. */
+  readonly #running = { all: 0, partial: 0, trial: 0, check: 0, places: 0 };
+  readonly #waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
+  #isScheduled = false;
+  #isClosed = false;
+
+  constructor(deps: WriterDeps, packer: CallPacker) {
+    this.#deps = deps;
+    this.#packer = packer;
+  }
+
+  readonly send: TableWriter['send'] = (given, options) => {
+    try {
+      if (this.#isClosed) throw new TableError('TABLE_WRITER_CLOSED', 'the writer was closed');
+      const { message, ended } = queuedMessage(this.#deps, given, options, this.#now());
+      this.#queue.push(message);
+      this.#schedule();
+      return ended;
+    } catch (error) {
+      return Promise.reject(writeError(error, false));
+    }
+  };
+
+  readonly ready = async (): Promise<void> => (this.#isReady() ? undefined : this.#until('ready'));
+
+  readonly close = (): Promise<void> => {
+    this.#isClosed = true;
+    return this.#until('close');
+  };
+
+  #isReady(): boolean {
+    return this.#queue.length < this.#packer.queuedCountMax;
+  }
+
+  #until(event: 'ready' | 'close'): Promise<void> {
+    this.#schedule();
+    return new Promise((resolve) => this.#waiting[event].push(resolve));
+  }
+
   /** Calls that are made together go into one order. */
-  const schedule = (): void => {
-    if (!isScheduled) queueMicrotask(pump);
-    isScheduled = true;
-  };
+  #schedule(): void {
+    if (!this.#isScheduled) queueMicrotask(() => this.#pump());
+    this.#isScheduled = true;
+  }
 
-  const enqueue: TableWriter['send'] = (given, options) => {
-    if (isClosed) throw new TableError('TABLE_WRITER_CLOSED', 'the writer was closed');
-    checkCall('a line of a batch', given);
-    checkCall('writer.send', options);
-    const { key, message } = Object(given);
-    const line = bytesOfLines([checkedLine(key, message, 1)]);
-    const { timeoutMs = deps.deadline?.timeoutMs, signal = deps.deadline?.signal } = options ?? {};
-    checkDeadline({ timeoutMs });
-    schedule();
-    const content = { line, hint: hintByte(options?.hint) };
-    return queueMessage(deps, queue, content, { timeoutMs, signal }, now());
-  };
-  const waitFor = (event: keyof typeof waiting): Promise<void> =>
-    new Promise((resolve) => {
-      waiting[event].push(resolve);
-      schedule();
-    });
-  return {
-    send: (message, options) => {
-      try {
-        return enqueue(message, options);
-      } catch (error) {
-        return Promise.reject(asWriteError(error, false));
-      }
-    },
-    ready: async () => (isReady() ? undefined : waitFor('ready')),
-    close: () => {
-      isClosed = true;
-      return waitFor('close');
-    },
-  };
-}
+  #pump(): void {
+    this.#isScheduled = false;
+    const overdue = this.#abandoned.overdue(this.#now());
+    if (overdue !== undefined) this.#checkAbandoned(overdue);
+    else for (let hasStarted = true; hasStarted; ) hasStarted = this.#startPack();
+    const isDrained = this.#queue.length + this.#resends.length === 0;
+    assert(isDrained || this.#running.all > 0, 'a waiting message has an order to wait for');
+    if (isDrained) this.#overload.drained();
+    if (this.#isReady()) for (const wake of this.#waiting.ready.splice(0)) wake();
+    if (this.#running.all === 0) for (const wake of this.#waiting.close.splice(0)) wake();
+  }
 
-/** Puts a message into the queue, and returns its outcome. */
-function queueMessage(
-  { explain }: WriterDeps,
-  queue: Denque<QueuedMessage>,
-  { line, hint }: Pick<QueuedMessage, 'line' | 'hint'>,
-  deadline: WriteDeadline,
-  queuedMs: number,
-): Promise<WriteOutcome> {
-  const hasDeadline = (deadline.timeoutMs ?? deadline.signal) !== undefined;
-  let unwatch = (): void => {};
-  const outcome = new Promise<WriteOutcome>((resolve, reject) => {
-    const queued: QueuedMessage = {
-      line,
-      hint,
-      hasDeadline,
-      queuedMs,
-      timeoutMs: deadline.timeoutMs ?? Infinity,
-      resolve,
-      reject: (error) => {
-        if (!queued.isAbandoned) reject(error);
-      },
-      outcome: null,
-      isAbandoned: false,
-      leaveOrder: null,
+  async #run(task: Promise<void>, kinds: readonly ('partial' | 'trial' | 'check')[] = []) {
+    for (const kind of ['all', ...kinds] as const) this.#running[kind] += 1;
+    await task;
+    for (const kind of ['all', ...kinds] as const) this.#running[kind] -= 1;
+    this.#schedule();
+  }
+
+  /** Asks the node only while some caller waits, so that an idle writer lets its process end. */
+  #checkAbandoned(tag: string): void {
+    while (this.#queue.peekFront()?.isAbandoned) this.#queue.shift();
+    this.#resends = this.#resends.filter(({ messages }) => messages.some((m) => !m.isAbandoned));
+    if (this.#running.check === 0 && this.#queue.length + this.#resends.length > 0)
+      void this.#run(this.#abandoned.check(tag, this.#now(), this.#deps.isQueued), ['check']);
+  }
+
+  /** Sends the next pack. Returns false if there is none, or if it has to wait. */
+  #startPack(): boolean {
+    const running = this.#running;
+    if (this.#nextMessage() === undefined && this.#resends.length === 0) return false;
+    const { proven, target, bytes } = this.#packer.limits();
+    // Two orders fit into the line's window.
+    const bytesMax = Math.min(bytes, Math.floor(this.#line.size / 2));
+    // A group that draws a stopped validator misses its deadline anyway, so it should be full.
+    const isSeatDown = this.#deps.isSeatDown?.() === true;
+    const keepsUp = isSeatDown || this.#backlog.hasRoom(largeOrderLimits.bytes);
+    const hasPlace = running.all < writerOrderCountMax && running.places < placeCountMax;
+    if (!hasPlace || !keepsUp || !this.#line.hasRoom(bytesMax)) return false;
+    const resend = this.#resends.shift();
+    if (resend !== undefined) {
+      void this.#run(this.#deliver(resend));
+      return true;
+    }
+    const { messages, isLong } = this.#take(running.trial === 0 ? target : proven, bytesMax);
+    const isPartial = messages.length < target && !isLong;
+    const mayBePartial = running.partial < partialCountMax[isSeatDown ? 'seatDown' : 'usual'];
+    if (messages.length === 0 || (isPartial && !mayBePartial)) {
+      this.#putBack(messages);
+      return false;
+    }
+    const kinds: ('partial' | 'trial')[] = isPartial ? ['partial'] : [];
+    if (messages.length > proven) kinds.push('trial');
+    void this.#run(this.#deliver({ messages }), kinds);
+    return true;
+  }
+
+  /** The first message of the queue, after removing those that are no longer to be sent. */
+  #nextMessage(): QueuedMessage | undefined {
+    const queue = this.#queue;
+    while (queue.length > 0 && !this.#isWanted(queue.peekFront()!)) queue.shift();
+    return queue.peekFront();
+  }
+
+  /** A message that has waited for too long is refused here. */
+  #isWanted(message: QueuedMessage): boolean {
+    if (message.isAbandoned) return false;
+    if (!this.#overload.refuses(message, this.#queue.length * message.line.length)) return true;
+    const reason = 'the table cannot run the write in time, so it was refused and had no effect';
+    message.abandon(
+      Object.assign(new TableError('TABLE_WRITE_TIMEOUT', reason), { overloaded: true }),
+    );
+    return false;
+  }
+
+  /** A message that is too long for an order is taken alone. */
+  #take(countMax: number, bytesMax: number) {
+    const messages: QueuedMessage[] = [];
+    let bytes = 0;
+    let hintBytes = 0;
+    while (messages.length < countMax) {
+      const next = this.#nextMessage();
+      const isFirst = messages.length === 0;
+      if (!next || !this.#overload.hasTime(next, bytes + next.line.length, isFirst)) break;
+      bytes += next.line.length;
+      if (next.hint !== 0) hintBytes = messages.length + 1;
+      if (bytes + hintBytes > bytesMax && !isFirst) break;
+      messages.push(this.#queue.shift()!);
+    }
+    return { messages, isLong: bytes + hintBytes > bytesMax / 2 };
+  }
+
+  #putBack(messages: readonly QueuedMessage[]): void {
+    for (const message of messages.toReversed()) this.#queue.unshift(message);
+  }
+
+  /** Gives each message of a pack its outcome or its error, or arranges for it to be sent again. */
+  async #deliver(given: WriterPack): Promise<void> {
+    const messages = given.messages.filter((message) => this.#isWanted(message));
+    if (messages.length === 0) return;
+    const pack = { ...given, messages };
+    const bytes = joinBytes(messages.map(({ line }) => line));
+    const fuel = this.#packer.fuelOf(pack, bytes.length);
+    const { result, usedFuel } = await this.#sendOrder(pack, bytes, fuel);
+    if (result.kind === 'applied') {
+      this.#packer.succeeded(pack, result.value, usedFuel);
+      return report(this.#deps, messages, result.value);
+    }
+    const { kind, error } = result;
+    // Without the receipt of a failure, sending again could apply a message twice.
+    const hasFailed = kind === 'no-effect' && hasReceipt(error);
+    const recovery = hasFailed ? this.#packer.failed(pack, error, fuel, usedFuel) : null;
+    if (recovery === null) {
+      const reported = writeError(error, kind === 'unknown');
+      for (const message of messages) message.reject(reported);
+      return;
+    }
+    for (const message of messages) message.leaveOrder = null;
+    if (recovery === 'requeue') this.#putBack(messages);
+    else this.#resends.push(...recovery);
+  }
+
+  /** Stops waiting for the order once all of its callers have. */
+  async #sendOrder({ messages }: WriterPack, bytes: Uint8Array, fuel: OrderFuel) {
+    const stop = messages.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
+    let sent: { readonly tag: string; readonly ms: number } | null = null;
+    const leaveOrder = (): void => {
+      if (!messages.every(({ isAbandoned }) => isAbandoned)) return;
+      if (sent !== null) this.#abandoned.add(sent.tag, sent.ms, this.#now());
+      stop?.abort();
     };
-    queue.push(queued);
-    if (!hasDeadline) return;
-    unwatch = watchDeadline(deadline, (reason) => {
-      if (queued.outcome !== null) return resolve(queued.outcome);
-      const isInOrder = queued.leaveOrder !== null;
-      queued.isAbandoned = true;
-      queued.leaveOrder?.();
-      void explain(reason).then((error) => reject(asWriteError(error, isInOrder)));
+    for (const message of messages) message.leaveOrder = leaveOrder;
+    const hints = hintsOfPack(messages);
+    const places = placesOf({ lines: bytes, hints });
+    const leaveLine = bytes.length > unpacedBytesMax ? this.#line.enter(bytes.length) : undefined;
+    const ends = [leaveLine, this.#backlog.enter(bytes.length), this.#overload.enter(bytes.length)];
+    const onOrdered = (): void => {
+      leaveLine!(true);
+      this.#schedule();
+    };
+    let usedFuel = null as number | null;
+    this.#running.places += places;
+    const result = await this.#deps.send(bytes, messages.length, {
+      ...fuel,
+      hints,
+      orderCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
+      signal: stop?.signal,
+      onProgress: (progress) => {
+        if (progress.stage === 'sending') sent = { tag: progress.tag, ms: this.#now() };
+      },
+      onOrdered: leaveLine && onOrdered,
+      onFuel: (measured) => {
+        usedFuel = measured;
+      },
     });
-  });
-  return hasDeadline ? outcome.finally(unwatch) : outcome;
+    sent = null;
+    this.#running.places -= places;
+    for (const end of ends) end?.(result.kind === 'applied');
+    return { result, usedFuel };
+  }
 }

@@ -3,9 +3,11 @@
 import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { wait } from '../../../base/async.ts';
-import { namesBatch } from '../batches/result.ts';
-import { type BatchTicket, followOrder, provedAfter } from '../order/follow.ts';
-import type { OrderRequest } from '../order/send.ts';
+import type { BatchTicket } from '../batches/follow.ts';
+import type { BatchOrder } from '../batches/order.ts';
+import { followOrder } from '../order/follow.ts';
+import { provedAfter } from '../read/later-state.ts';
+import { namesBatch } from '../read/outcomes.ts';
 import { nullIfUnavailable } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 
@@ -29,7 +31,7 @@ export async function lacksLargeOrders(session: TableSession, beganMs: number): 
  */
 export async function isUnsent(
   session: TableSession,
-  { table, batch }: Pick<OrderRequest, 'table' | 'batch'>,
+  { table, batch }: Pick<BatchOrder, 'table' | 'batch'>,
   firstAttempt: BatchTicket,
 ): Promise<boolean> {
   const earlier = await followOrder(session, firstAttempt);

@@ -18,20 +18,17 @@ import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { limitsOf, nameOfBatch } from '../batches/bulk.ts';
 import { type BatchPiece, pieceCutter } from '../batches/pieces.ts';
+import { checkedRequest, type GuardedOptions, type TransitionOptions } from '../batches/request.ts';
+import type { AppliedBatch } from '../batches/result.ts';
 import {
   checkAccepted,
-  checkedRequest,
-  type GuardedOptions,
-  type TransitionOptions,
-} from '../batches/request.ts';
-import {
-  type AppliedBatch,
-  failureError,
-  type TransactionReply,
-  transactionOutcomes,
-} from '../batches/result.ts';
-import { checkFitsOneOrder, checkInstallable, entryFor, knownProgram } from '../entry.ts';
+  checkFitsOneOrder,
+  checkInstallable,
+  entryFor,
+  knownProgram,
+} from '../entry.ts';
 import { type ChangedRows, firstChanges } from '../read/changed-rows.ts';
+import { failureError, type TransactionReply, transactionOutcomes } from '../read/outcomes.ts';
 import { provedRow, refusalsIn, type TableRefusal } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 import { groupOfBatches, localRerun, runGroupLocally } from './local-group.ts';

@@ -11,7 +11,7 @@ import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import { bytesOfLines, linesOfBytes } from '../../../../protocol/table/row.ts';
 import { isApplied } from '../../../../protocol/table/transact/outcomes.ts';
 import { abortable } from '../../../base/async.ts';
-import { type AppliedBatch, isFailure, provedOutcomes } from '../batches/result.ts';
+import { isFailure, type MessageOutcomes, provedOutcomes } from '../read/outcomes.ts';
 import { latestHead, provedReceipt, type TableRefusal } from '../read/read.ts';
 import { type SearchPacer, type TableSession, withSignal } from '../session.ts';
 import { groupOfBatches, type LocalGroup, localRerun, runGroupLocally } from './local-group.ts';
@@ -41,11 +41,9 @@ export function searchPacer(now: () => number = () => performance.now()): Search
 }
 
 /** Returns the batch with the source lines that were found in time. It never rejects. */
-export async function withSources(
-  session: TableSession,
-  table: Uint8Array,
-  applied: AppliedBatch,
-): Promise<AppliedBatch> {
+export async function withSources<
+  Applied extends MessageOutcomes & { readonly receipt: Uint8Array },
+>(session: TableSession, table: Uint8Array, applied: Applied): Promise<Applied> {
   const refusals = applied.refusals ?? [];
   const first = (isWanted: (refusal: TableRefusal) => boolean): readonly number[] =>
     refusals.flatMap((one, at) => (isWanted(one) ? [at] : [])).slice(0, sourceCountMax);

@@ -4,25 +4,30 @@ import { hex } from '../../../../protocol/bytes.ts';
 import { machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import { planOf } from '../../../../protocol/ledger/jobs/draw.ts';
 import { turnLossExponent } from '../../../../protocol/ledger/tasks/task.ts';
+import { rateFuel } from '../../../../protocol/table/encoding/orders.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { abortable } from '../../../base/async.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
 import type { Status } from '../../http/http.ts';
-import { suggestConversion } from '../legacy/paged-writes.ts';
+import { listFuelOf, suggestConversion } from '../legacy/paged-writes.ts';
 import { type AuditedOrder, latestHead } from '../read/read.ts';
 import { type OrderBasis, ownTokens, type TableSession } from '../session.ts';
 
 /** For how many milliseconds a basis is reused: after the last receipt, and after it was read. */
 const reuseMs = { idle: 2_000, all: 60_000 };
 
+/** The messages cannot go as an order, on this network or to this table. */
+export class UnfitOrder extends TableError {}
+
 /**
- * Concurrent calls share one read. The basis is null if the network has no orders.
+ * Concurrent calls share one read.
  * @returns `isFresh` if the basis was read after this call began.
  */
 export async function basisFor(
   session: TableSession,
   table: Uint8Array,
   needsFresh: boolean,
-): Promise<{ readonly basis: OrderBasis | null; readonly isFresh: boolean }> {
+): Promise<{ readonly basis: OrderBasis; readonly isFresh: boolean }> {
   const { basisReads, signal } = session;
   const name = hex(table);
   const known = needsFresh ? null : (recentBasis(session, table) ?? basisReads.get(name));
@@ -34,11 +39,12 @@ export async function basisFor(
   return { basis: await abortable(read, signal), isFresh: true };
 }
 
-async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis | null> {
+async function readBasis(session: TableSession, table: Uint8Array): Promise<OrderBasis> {
   const { node, signal, genesis } = session;
   const status = await node.status({ signal });
   session.warnOfSpace?.(status);
-  if (!featuresOf(status.rules).orders) return null;
+  if (!featuresOf(status.rules).orders)
+    throw new UnfitOrder('TRANSACTION_UNSUPPORTED', 'orders need protocol version 5');
   const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
   const lossExponent = turnLossExponent(head, Math.max(status.final.height, head.createdHeight));
   const job = { lossExponent, adversary: head.adversary, tier: 'ledger', subtasks: 1 } as const;
@@ -79,4 +85,10 @@ export function keepBasis(
   const newer = kept !== undefined && kept.readMs > basis.readMs ? kept : basis;
   const status = { ...newer.status, final: { ...newer.status.final, timeMs: blockTimeMs } };
   orderBases.set(hex(table), { ...newer, status, usedMs: Date.now() });
+}
+
+/** A receipt has the cost of an order's work, which includes a share of the page list. */
+export function usedFuel({ rate, head }: OrderBasis, { order }: AuditedOrder): number {
+  const fuel = (order.cost.work * rateFuel) / rate - listFuelOf(head) / BigInt(order.count);
+  return Math.max(0, Number(fuel));
 }

@@ -66,12 +66,11 @@ export async function explainTimeout(node: Client, error: unknown): Promise<unkn
   const quorumText = lacksQuorum
     ? `; the network is waiting for ${awaitedQuorum(status.heard.length, status.quorum, missingSeats(status))}`
     : '';
-  if (!isLate) {
-    // The writer sees only that orders take long, which an outage causes too.
-    if (lacksQuorum) Reflect.deleteProperty(error, 'overloaded');
-    error.message += quorumText;
-    return error;
-  }
+  // The writer sees only that orders take long, which an outage causes too, so this error is not `overloaded`.
+  if (!isLate)
+    return lacksQuorum
+      ? new TableError(error.code, error.message + quorumText, error.detail)
+      : error;
   const nodeText =
     status === null
       ? '; the node does not respond'

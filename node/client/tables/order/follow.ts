@@ -1,18 +1,7 @@
-/** Follows a bulk batch or an order until it ends, or until it is proved that no block included it. */
-
-import { hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
-import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';
+/** Follows an order until it ends, or until it is proved that no block included it. */
+import { hex, unhex } from '../../../../protocol/bytes.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import { orderKeys, orderStore } from '../../../../protocol/ledger/tables/order-store.ts';
-import {
-  type TransitionRequest,
-  tableKeys,
-  tableStore,
-  transitionCountMax,
-} from '../../../../protocol/ledger/tables/store.ts';
-import { emptyMap, mapUpdate } from '../../../../protocol/merkle/map.ts';
-import { auditStateProof, type ProvedEntry } from '../../../../protocol/receipt/state/audit.ts';
-import { isInChain } from '../../../../protocol/receipt/state/expiry-proof.ts';
 import { issueTableProof } from '../../../../protocol/receipt/table/proof.ts';
 import type { TableView } from '../../../api-schema/table-views.ts';
 import { awakeTimer, poll, wait } from '../../../base/async.ts';
@@ -22,64 +11,18 @@ import { isNotFound } from '../../http/error.ts';
 import { retryWhileDown } from '../../http/retry.ts';
 import { nodeListOf } from '../../http/transport.ts';
 import { checkedAnswer } from '../endpoints.ts';
-import {
-  type AuditedOrder,
-  nullIfUnavailable,
-  type ProvedRecord,
-  provedOutcome,
-  provedRecord,
-  wrongAnswer,
-} from '../read/read.ts';
-import { fromAnyNode } from '../recency.ts';
-import { type ReadSession, type TableSession, withSignal } from '../session.ts';
-
-/** Everything needed to find out what happened to a batch. It is plain JSON. */
-export type BatchTicket = {
-  /** The network that the batch was signed for; missing in tickets of release 0.3. */
-  readonly network?: string | undefined;
-  readonly table: string;
-  readonly tag: string;
-  /** The lowest number that the batch's record can have. */
-  readonly since: number;
-  /** Chain time after which the batch's transaction can no longer be ordered. */
-  readonly latestMs: number;
-  /** Set only for an order: the chain time before which its transaction could not be ordered. */
-  readonly earliestMs?: number | undefined;
-  /** A hash of the batch, its table and its writer. Like the next two, it is missing before release 0.6. */
-  readonly batch?: string | undefined;
-  readonly terms?: Partial<TicketTerms> | undefined;
-  /** Set with an id: when its first call began, by that computer's clock. */
-  readonly firstSentMs?: number | undefined;
-  /** Set if the order is a piece: the number of messages before it, which were applied, and in it. */
-  readonly piece?: { readonly from: number; readonly count: number } | undefined;
-};
-
-/** The options that make a request differ from another with an equal batch. Null means not given. */
-export type TicketTerms = Readonly<
-  Record<
-    'id' | 'expected' | 'program' | 'entry' | 'fuel' | 'rounds' | 'budget' | 'inPieces',
-    string | null
-  >
->;
+import { provedAfter } from '../read/later-state.ts';
+import { type AuditedOrder, nullIfUnavailable, provedOutcome } from '../read/read.ts';
+import { type TableSession, withSignal } from '../session.ts';
+import type { OrderTicket } from './ticket.ts';
 
 export type TransitionProgress =
   | { readonly stage: 'sent' }
   | { readonly stage: 'queued'; readonly ahead: number }
   | NonNullable<TableView['run']>;
 
-/** How far a batch in pieces has come. Both fields are line numbers. */
-export type PiecesDone = {
-  /** The last line that is proved to be applied, or null if there is none. */
-  readonly appliedThrough: number | null;
-  /** The last line of the piece whose outcome is open, or null if there is none. */
-  readonly openThrough: number | null;
-};
-
-/** A progress update while a batch is applied to a table. */
-export type ApplyProgress =
+export type OrderProgress =
   | TransitionProgress
-  | ({ readonly stage: 'piece' } & PiecesDone)
-  | { readonly stage: 'resuming'; readonly tag: string }
   | {
       readonly stage: 'sending';
       readonly tag: string;
@@ -98,40 +41,10 @@ const standstillMsMax = 120_000;
 /** Overall timeout in milliseconds: enough for a full queue of slow transitions. */
 const followMsMax = 6 * 3_600_000;
 
-/** Returns null if the batch was not applied and never will be. @throws TableError TABLE_FATE_UNKNOWN */
-export async function followBatch(
-  session: TableSession,
-  ticket: BatchTicket,
-  onProgress?: (progress: TransitionProgress) => void,
-): Promise<ProvedRecord | null> {
-  const { tag, since, network, piece } = ticket;
-  // The outcome of one piece must never pass for that of its batch.
-  if (piece !== undefined)
-    throw new TableError(
-      'TABLE_FATE_UNKNOWN',
-      `the batch was sent in pieces, and at least its first ${piece.from} messages were applied; apply it in pieces again to finish it`,
-    );
-  if (network !== undefined && network !== hex(session.network))
-    throw new TableError('TABLE_FATE_UNKNOWN', 'the batch was signed for another network');
-  if (ticket.earliestMs !== undefined) return followOrder(session, ticket, onProgress);
-  const table = unhex(ticket.table)!;
-  const filter = { since: `${since}`, writer: hex(session.account), tag };
-  return followTable(session, ticket, onProgress, async (view, isListed) => {
-    if (isListed) return 'open';
-    const [found] = (await session.ask.transitions(table, { limit: 1 }, filter)).data;
-    if (found === undefined)
-      return view.timeMs > ticket.latestMs ? provedBatchFate(session, ticket) : 'open';
-    const proved = await provedRecord(session, table, found.number);
-    if (sameBytes(proved.record.writer, session.account) && `${proved.record.tag}` === tag)
-      return proved;
-    throw wrongAnswer('the receipt of another batch');
-  });
-}
-
-/** {@link followBatch} for the ticket of an order. */
+/** Returns null if the order was not applied and never will be. @throws TableError TABLE_FATE_UNKNOWN */
 export function followOrder(
   session: TableSession,
-  ticket: BatchTicket,
+  ticket: OrderTicket,
   onProgress?: (progress: TransitionProgress) => void,
 ): Promise<AuditedOrder | null> {
   return followTable(session, ticket, onProgress, async (view, isListed) => {
@@ -158,7 +71,7 @@ function askForOrder(
 /** Waits a while for the receipt of an order. Null proves nothing. */
 export async function awaitOrder(
   session: TableSession,
-  { table: address, tag }: BatchTicket,
+  { table: address, tag }: OrderTicket,
 ): Promise<AuditedOrder | null> {
   const { signal } = session;
   const table = unhex(address)!;
@@ -209,12 +122,14 @@ export async function findOrder(
 }
 
 /** Reports the progress that the table's status shows, until `look` finds the end. */
-async function followTable<T>(
+export async function followTable<T>(
   session: TableSession,
-  { table: address, tag }: BatchTicket,
+  { table: address, tag, network }: OrderTicket,
   onProgress: ((progress: TransitionProgress) => void) | undefined,
   look: (view: TableView, isListed: boolean) => Promise<T | null | 'open'>,
 ): Promise<T | null> {
+  if (network !== undefined && network !== hex(session.network))
+    throw new TableError('TABLE_FATE_UNKNOWN', 'the batch was signed for another network');
   const { ask, signal } = session;
   const table = unhex(address)!;
   const writer = hex(session.account);
@@ -261,56 +176,10 @@ async function followTable<T>(
   }
 }
 
-type LaterState = {
-  readonly cursor: StateCursor;
-  readonly proofs: readonly Uint8Array[];
-  /** The rules of the latest block among the proofs. */
-  readonly rules: number;
-};
-
-/**
- * A node that hid a batch would make the writer apply it twice, so its absence must be proved. The
- * proofs are fetched in the order in which a batch moves, so that it cannot slip between two of them.
- */
-export function provedAfter(
-  session: ReadSession,
-  latestMs: number,
-  keys: readonly Uint8Array[],
-): Promise<LaterState | 'open'> {
-  return fromAnyNode(session, (one) => provedInOrder(one, latestMs, keys));
-}
-
-async function provedInOrder(
-  { node, trust, suite, signal, network }: ReadSession,
-  latestMs: number,
-  keys: readonly Uint8Array[],
-): Promise<LaterState | 'open'> {
-  const entries: ProvedEntry[] = [];
-  const proofs: Uint8Array[] = [];
-  let reached = { epoch: 0, height: 0 };
-  let rules = 0;
-  for (const key of [stateKeys.epoch(), ...keys]) {
-    const bytes = await node.stateProof(key, { signal });
-    const { proved, proof, code } = auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
-    if (proved === null) throw new TableError(code!, 'a proof for the table is invalid');
-    if (!sameBytes(proved.key, key)) throw wrongAnswer('a proof of another entry');
-    if (!sameBytes(proved.network, network)) throw wrongAnswer('a proof of another network');
-    // The first proof shows that the chain has passed the deadline, and no later one may be older.
-    if (entries.length === 0 && (proved.timeMs <= latestMs || !isInChain(proved.value)))
-      return 'open';
-    if (proof!.final.epoch < reached.epoch || proved.height < reached.height) return 'open';
-    reached = proof!.final;
-    rules = proof!.version;
-    entries.push(proved);
-    proofs.push(bytes);
-  }
-  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1), rules };
-}
-
 /** An absent entry may have been removed, unless all removed outcomes are older than the order. */
-async function provedOrderFate(
+export async function provedOrderFate(
   session: TableSession,
-  { table: address, tag, since, latestMs, earliestMs }: BatchTicket,
+  { table: address, tag, since, latestMs, earliestMs }: OrderTicket,
 ): Promise<AuditedOrder | null | 'open'> {
   const table = unhex(address)!;
   const name = { writer: session.account, tag: BigInt(tag) };
@@ -327,31 +196,4 @@ async function provedOrderFate(
   const fromMs = earliestMs ?? (since === 0 ? latestMs - keptOutcomes.ms : Infinity);
   if (kept === null || kept.removedMs < fromMs) return null;
   throw new TableError('TABLE_FATE_UNKNOWN', 'the outcomes from that time are no longer kept');
-}
-
-async function provedBatchFate(
-  session: TableSession,
-  ticket: BatchTicket,
-): Promise<ProvedRecord | null | 'open'> {
-  const { account } = session;
-  const { tag, since, latestMs } = ticket;
-  const table = unhex(ticket.table)!;
-  // A store of tickets that was written for an earlier release may have dropped `earliestMs`.
-  const order = await provedOrderFate(session, ticket);
-  if (order !== null) return order;
-  const keys = [tableKeys.queue(table), tableKeys.run(table), tableKeys.head(table)];
-  const state = await provedAfter(session, latestMs, keys);
-  if (state === 'open') return state;
-  const store = tableStore(state.cursor);
-  const isOwn = (one: Pick<TransitionRequest, 'writer' | 'tag'> | null): boolean =>
-    one !== null && `${one.tag}` === tag && sameBytes(one.writer, account);
-  if ([...(store.queue(table).get() ?? []), store.run(table).get()].some(isOwn)) return 'open';
-  const end = store.head(table).get()?.transitions ?? 0;
-  if (end - since > transitionCountMax)
-    throw new TableError('TABLE_FATE_UNKNOWN', 'the records from that time are no longer kept');
-  for (let number = since; number < end; number++) {
-    const proved = await provedRecord(session, table, number);
-    if (isOwn(proved.record)) return proved;
-  }
-  return null;
 }

@@ -1,60 +1,47 @@
-/** Tracks whether a write may have been applied, and stops a call that could apply it twice. */
-import { assert } from '../../../../protocol/assert.ts';
+/** Whether a write was applied, as a value, and the error with which the public API reports a failed one. */
+import { ProtocolError } from '../../../../protocol/errors.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
 
-/** Each call has one. Its methods report facts, which for a batch in pieces concern the current piece. */
-export class WriteFate {
-  readonly #hasId: boolean;
-  /** Whether another call may have applied the write, or may still do so. */
-  #mayHaveOtherCall: boolean;
-  /** The tag that this call has sent, unless it is proved to have had no effect. */
-  #sentTag: string | null = null;
-  /** The number of messages in earlier pieces. */
-  #appliedCount = 0;
+/** `no-effect` means that nothing was sent, or that a proof shows that the write will never be applied. */
+export type WriteFailure = { readonly kind: 'no-effect' | 'unknown'; readonly error: unknown };
+export type WriteResult<T> = { readonly kind: 'applied'; readonly value: T } | WriteFailure;
 
-  constructor({ hasId }: { readonly hasId: boolean }) {
-    this.#hasId = hasId;
-    this.#mayHaveOtherCall = hasId;
-  }
-
+/** What a write to a table rejects with. The reason of an abort lacks the field if it is not an object. */
+export type WriteError = Error & {
+  readonly code?: string;
   /** False only if nothing was sent, or if it is proved that the write had no effect. */
-  get mayBeApplied(): boolean {
-    return this.mayPieceBeApplied || this.#appliedCount > 0;
-  }
+  readonly mayBeApplied: boolean;
+  /** Set if a writer has refused this attempt, which had no effect. An earlier one with its id still can. */
+  readonly overloaded?: true;
+};
 
-  get mayPieceBeApplied(): boolean {
-    return this.#mayHaveOtherCall || this.#sentTag !== null;
-  }
+/** The messages of these errors already say that the outcome is open. */
+const openCodes =
+  /^TABLE_(DEPLOY_UNFINISHED|ROWS_REFUSED|FATE_UNKNOWN|APPROVAL_PENDING|BATCH_UNDER_WAY|BATCH_UNFINISHED|ALREADY_DECIDED|PARTLY_APPLIED)$/;
 
-  /** An interrupted call may have left a ticket. */
-  suspectEarlierCall(): void {
-    this.#mayHaveOtherCall = true;
-  }
+/** Whether an error has the receipt of an order or a batch that has failed. */
+export function hasReceipt(error: unknown): error is TableError {
+  return error instanceof TableError && error.detail.receipt !== undefined;
+}
 
-  /** Await this before each transaction. The transaction counts as sent once its ticket is stored. */
-  async beforeSend(tag: string, storeTicket: () => unknown): Promise<void> {
-    assert((this.#sentTag ?? tag) === tag, 'a new tag follows a proof that the last had no effect');
-    assert(this.#hasId || !this.#mayHaveOtherCall, 'only an id makes it safe to repeat a call');
-    await storeTicket();
-    this.#sentTag = tag;
+/** Makes the {@link WriteError} for a cause, with its class and code. A cause that reports doubt is kept. */
+export function writeError(cause: unknown, mayBeApplied: boolean): unknown {
+  if (Object(cause) !== cause || (cause as WriteError).mayBeApplied === true) return cause;
+  // A caller recognizes its own error, such as the reason of an abort, by identity, so that is not copied.
+  if (!(cause instanceof ProtocolError)) {
+    Reflect.set(cause as object, 'mayBeApplied', mayBeApplied);
+    return cause;
   }
-
-  /** What this call has sent is proved to have had no effect. Another call with its id may still succeed. */
-  ruleOutAttempt(): void {
-    this.#sentTag = null;
-  }
-
-  /** It is proved that no other call has applied the write, or will. */
-  ruleOutOtherCalls(): void {
-    this.#mayHaveOtherCall = false;
-  }
-
-  /** Continues with the piece that follows `from` applied messages. */
-  beginPiece(from: number, { hasTicket }: { readonly hasTicket: boolean }): void {
-    const isSamePlace = from === this.#appliedCount;
-    assert(!this.#hasId && from >= this.#appliedCount, 'pieces have no id, and only move forward');
-    assert(!isSamePlace || hasTicket || !this.mayPieceBeApplied, 'an open piece is not cut again');
-    this.#appliedCount = from;
-    this.#mayHaveOtherCall = hasTicket;
-    this.#sentTag = null;
-  }
+  const doubt =
+    hasReceipt(cause) || 'overloaded' in cause
+      ? 'that is proved only for this attempt'
+      : 'there is no proof of the outcome';
+  const message =
+    mayBeApplied && !openCodes.test(cause.code)
+      ? `${cause.message}; ${doubt}, so the write may still have been applied`
+      : cause.message;
+  const options = 'cause' in cause ? { cause: cause.cause } : undefined;
+  const error = Reflect.construct(Error, [message, options], cause.constructor);
+  const stack = cause.stack?.replace(cause.message, () => message);
+  return Object.assign(error, cause, { stack, mayBeApplied });
 }

@@ -5,8 +5,8 @@ import { type TableHead, tableKeys, tableStore } from '../../../../protocol/ledg
 import { poll } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { provedFate } from '../../accounts/fate.ts';
-import { provedAfter } from '../order/follow.ts';
 import { orderAction, type TableSession } from '../session.ts';
+import { provedAfter } from './later-state.ts';
 import { wrongAnswer } from './read.ts';
 
 /**

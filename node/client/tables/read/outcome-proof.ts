@@ -10,9 +10,9 @@ import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import type { FailureCause, OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { nullIfCode } from '../../http/error.ts';
-import { provedOutcomes } from '../batches/result.ts';
 import type { TableSession } from '../session.ts';
 import { stateProofIn } from './many-rows.ts';
+import { provedOutcomes } from './outcomes.ts';
 import { audited, auditedProof, type ProvedRecord, wrongAnswer } from './read.ts';
 
 /** One message of an order and its outcome. `proof` is for `anwansi verify`, and has no other message. */

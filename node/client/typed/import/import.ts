@@ -18,7 +18,7 @@ import {
   type TableMessage,
 } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
-import { asWriteError } from '../../tables/order/write-error.ts';
+import { writeError } from '../../tables/order/outcome.ts';
 import type { BulkCallOptions, SentBatch, TableAccess } from '../access.ts';
 import { type BulkOutcome, bulkOutcomeOf } from '../bulk-calls.ts';
 import { checkedRows, type ImportCheck } from './check.ts';
@@ -133,7 +133,7 @@ export async function sendRows(
         totals.rows.push({ id: idOfKey(key) ?? '', line, ...readRefusal(reason) });
     }
   } catch (error) {
-    throw asWriteError(error, totals.imported > 0);
+    throw writeError(error, totals.imported > 0);
   }
   const { imported, refused } = totals;
   if (refused === 0) return { ...bulkOutcomeOf(sent, prepared.version), imported };
@@ -142,5 +142,5 @@ export async function sendRows(
     first && `; line ${first.line}, ${quoted(first.id)}: ${first.refusal}: ${first.reason}`;
   const message = `${name} refused ${refused} of ${imported + refused} rows, and imported ${imported}${example ?? ''}`;
   const error = new TableError('TABLE_ROWS_REFUSED', message, { import: totals });
-  throw Object.assign(error, { mayBeApplied: imported > 0 });
+  throw writeError(error, imported > 0);
 }

@@ -9,7 +9,7 @@ import type { RowId } from '../../../definition/types.ts';
 import { driveTable, TableBlobs } from '../../../program/local-table.ts';
 import { checkedKey, checkedValue } from '../../../verifier/tables/batch.ts';
 import type { TableError } from '../../../verifier/tables/error.ts';
-import { failureError } from '../../tables/batches/result.ts';
+import { failureError } from '../../tables/read/outcomes.ts';
 import type { TableAccess } from '../access.ts';
 import type { RowRunner } from './exported.ts';
 import type { ImportedRow, PreparedImport } from './prepare.ts';

@@ -5,10 +5,8 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { appliedLines } from '../../../../node/cli/table/applied-lines.ts';
 import { pieceSaver, writeRefusals } from '../../../../node/cli/table/refusals-file.ts';
-import {
-  type AppliedPiece,
-  transactionOutcomes,
-} from '../../../../node/client/tables/batches/result.ts';
+import type { AppliedPiece } from '../../../../node/client/tables/batches/result.ts';
+import { transactionOutcomes } from '../../../../node/client/tables/read/outcomes.ts';
 import { newPlace } from '../../../support/cli/anwansi-process.ts';
 
 const signer = 'a'.repeat(64);

@@ -117,12 +117,12 @@ test('equal calls run together, and each retry takes over one abandoned ticket',
     const folder = await ticketFolder(directory);
     onTestFinished(folder.unlock);
     const keeper = folder.ofCall(batch);
-    return { ...folder, keeper, earlier: (await keeper.get(batch))?.tag };
+    return { ...folder, keeper, earlier: (await keeper.get())?.tag };
   };
   const first = await start();
-  await first.keeper.set('pay', ticket('1'));
+  await first.keeper.set(ticket('1'));
   const second = await start();
-  await second.keeper.set('pay', ticket('2'));
+  await second.keeper.set(ticket('2'));
   expect(second.earlier).toBeUndefined();
   expect(await first.abandonedCall('other')).toBeUndefined();
   await Promise.all([first.unlock(), second.unlock()]);
@@ -139,13 +139,13 @@ test('equal calls run together, and each retry takes over one abandoned ticket',
 test('of many simultaneous retries, only one goes on', async () => {
   const directory = newDirectory();
   const interrupted = await ticketFolder(directory);
-  await interrupted.ofCall('pay').get('pay');
-  await interrupted.ofCall('pay').set('pay', ticket('1'));
+  await interrupted.ofCall('pay').get();
+  await interrupted.ofCall('pay').set(ticket('1'));
   await interrupted.unlock();
   const retry = async () => {
     const folder = await ticketFolder(directory);
     onTestFinished(folder.unlock);
-    return (await folder.ofCall('pay').get('pay'))?.tag ?? 'a new call';
+    return (await folder.ofCall('pay').get())?.tag ?? 'a new call';
   };
   const outcomes = await Promise.all(
     Array.from({ length: 6 }, () => retry().catch(({ code }) => code)),
@@ -158,7 +158,7 @@ test('a call whose ticket cannot be stored goes on with a warning, and names no 
   writeFileSync(join(directory, 'table-batches'), '');
   const warnings: string[] = [];
   const folder = await ticketFolder(directory, (text) => warnings.push(text));
-  expect(await folder.ofCall('pay').get('pay')).toBeUndefined();
-  await folder.ofCall('pay').set('pay', ticket('1'));
+  expect(await folder.ofCall('pay').get()).toBeUndefined();
+  await folder.ofCall('pay').set(ticket('1'));
   expect([folder.file(), warnings]).toEqual(['', [expect.stringContaining('apply it twice')]]);
 });

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { transact, transactOn } from '../../../../node/client/accounts/transaction.ts';
 import { ApiError, type Client } from '../../../../node/client/http/http.ts';
-import { followBatch } from '../../../../node/client/tables/order/follow.ts';
+import { followBatch } from '../../../../node/client/tables/batches/follow.ts';
 import type { TableSession } from '../../../../node/client/tables/session.ts';
 import type { SignedTransaction } from '../../../../protocol/account/transaction.ts';
 import { networkId } from '../../../../protocol/ledger/genesis.ts';

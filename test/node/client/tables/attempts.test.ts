@@ -2,17 +2,32 @@
 // never denies an effect that it may have had.
 // Method: check laws on every sequence of up to eight outcomes, for every kind of caller. Each twin changes
 // one decision. The fate is compared with a model on every sequence of up to five events.
+
 import { expect, test } from 'vitest';
 import {
-  type AttemptOutcome,
-  busyRetries,
+  type AttemptOutcome as AttemptEnd,
+  nextAttempt as afterEnd,
+  type WriteAttempt as BatchAttempt,
   firstAttempt,
   idAttemptCountMax,
-  nextAttempt,
+} from '../../../../node/client/tables/batches/attempts.ts';
+import { WriteFate } from '../../../../node/client/tables/batches/fate.ts';
+import {
+  busyRetries,
+  firstOffer,
+  nextOffer,
   resendCountMax,
-  type WriteAttempt,
-} from '../../../../node/client/tables/order/attempts.ts';
-import { WriteFate } from '../../../../node/client/tables/order/outcome.ts';
+} from '../../../../node/client/tables/order/retry.ts';
+
+type WriteAttempt = BatchAttempt & typeof firstOffer;
+type AttemptOutcome = AttemptEnd | { kind: 'order-refused'; code: string; isHeadFresh: boolean };
+
+/** Both decisions as a write meets them. Each attempt begins with its first offer. */
+function nextAttempt(last: WriteAttempt, outcome: AttemptOutcome): WriteAttempt | null {
+  if (outcome.kind === 'order-refused') return nextOffer(last, outcome);
+  const next = afterEnd(last, outcome);
+  return next && { ...next, ...firstOffer };
+}
 
 function combinations<const T extends Record<string, readonly unknown[]>>(choices: T) {
   return Object.entries(choices).reduce<object[]>(
@@ -38,7 +53,7 @@ const starts = combinations({
   largeFuelMax: [9n],
 })
   .filter(({ hasId, prefersOrder }) => prefersOrder || !hasId)
-  .map(firstAttempt);
+  .map((terms) => ({ ...firstAttempt(terms), ...firstOffer }));
 const ends = combinations({
   kind: ['order-ended'],
   code: codes,

@@ -3,8 +3,7 @@
 // Method: a model of a table with the limits of a large order, behind a line, in virtual time.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { AppliedBatch } from '../../../../node/client/tables/batches/apply.ts';
-import { openWriter, type WriterDeps } from '../../../../node/client/tables/calls/queue.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { placesOf } from '../../../../protocol/ledger/tables/order-store.ts';
 import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
@@ -12,6 +11,7 @@ import { orderLimitsOf } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
+import { stepWriter, type TableModel } from '../../../support/tables/model-writer.ts';
 
 type Asked = { fanOut?: number; fuel?: number; rowBytes?: number; is?: string; pad?: string };
 const receipt = new Uint8Array(1);
@@ -31,7 +31,7 @@ function modelTable(bytesPerMs = Infinity) {
   const startMs = Date.now();
   let lineFreeMs = 0;
   let tableFreeMs = 0;
-  const apply: WriterDeps['apply'] = async (bytes, count, { fuelMax, onFuel, onOrdered }) => {
+  const apply: TableModel['apply'] = async (bytes, count, { fuelMax, onFuel, onOrdered }) => {
     const lines = linesOfBytes(bytes).map((line) => JSON.parse(line) as [string, Asked]);
     const sum = (field: keyof typeof usual) =>
       lines.reduce((all, [, one]) => all + (one[field] ?? usual[field]), 0);
@@ -67,7 +67,7 @@ function modelTable(bytesPerMs = Infinity) {
     applied.push(...lines.map(([key]) => key));
     return { receipt, refusals: [], messages: sum('fanOut') } as unknown as AppliedBatch;
   };
-  const writer = openWriter({
+  const writer = stepWriter({
     isLarge: () => network.isLarge,
     pages: () => 0,
     isSeatDown: () => network.isSeatDown,

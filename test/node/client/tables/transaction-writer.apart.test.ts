@@ -1,25 +1,24 @@
 // Goal: a writer gives each transaction its own outcome, and the search for source lines delays and costs little.
 // Method: a model of a table behind the writer, and a clock that the test moves.
+
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { abortable } from '../../../../node/base/async.ts';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
-import {
-  type AppliedBatch,
-  transactionOutcomes,
-} from '../../../../node/client/tables/batches/result.ts';
-import { openWriter, type WriterDeps } from '../../../../node/client/tables/calls/queue.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
 import { declaredFuel, fuelForTransactions } from '../../../../node/client/tables/calls/size.ts';
 import { searchPacer } from '../../../../node/client/tables/local/sources.ts';
+import { transactionOutcomes } from '../../../../node/client/tables/read/outcomes.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
+import { callWriter, stepWriter, type TableModel } from '../../../support/tables/model-writer.ts';
 
 const receipt = new Uint8Array(1);
 const done = (key: string) => ({ key, message: ['done', key] });
 
 /** Each message is its own outcome. An order of more than `countMax` exceeds the limit on rows. */
-function modelTable(parts: Partial<WriterDeps> = {}, countMax = Infinity) {
+function modelTable(parts: Partial<TableModel> = {}, countMax = Infinity, open = callWriter) {
   const seen = { failures: 0 };
-  const writer = openWriter({
+  const writer = open({
     isLarge: () => true,
     pages: () => 0,
     apply: async (bytes, count, { fuelMax, onFuel }) => {
@@ -92,7 +91,11 @@ test.each([
   [2, ['TABLE_FATE_UNKNOWN', 'TABLE_FATE_UNKNOWN']],
 ])('a refusal by the first row that names line %i gives %j', async (line, expected) => {
   const applied = { receipt, messages: 2, refusals: [{ key: 'a', line, reason: 'no' }] };
-  const { writer } = modelTable({ apply: async () => applied as unknown as AppliedBatch });
+  const { writer } = modelTable(
+    { apply: async () => applied as unknown as AppliedBatch },
+    Infinity,
+    stepWriter,
+  );
   const ends = ['a', 'b'].map((key) =>
     writer.send(done(key)).then(
       ({ refusal }) => refusal,
@@ -161,7 +164,7 @@ test.each([
 );
 
 /** Orders stay in the queue until `run` is called, even if their callers have left. */
-function stalledTable(parts: Partial<WriterDeps> = {}) {
+function stalledTable(parts: Partial<TableModel> = {}) {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const queued = new Map<string, () => void>();

@@ -2,9 +2,10 @@
 // Method: errors with and without the receipt of a failed attempt.
 import { expect, test } from 'vitest';
 import type { Client } from '../../../../node/client/http/http.ts';
+import type { SentOrder } from '../../../../node/client/tables/batches/order.ts';
+import { adviseOfExpiry } from '../../../../node/client/tables/order/budget.ts';
 import { explainTimeout } from '../../../../node/client/tables/order/deadline.ts';
-import { adviseOfExpiry, type SentOrder } from '../../../../node/client/tables/order/send.ts';
-import { asWriteError } from '../../../../node/client/tables/order/write-error.ts';
+import { writeError } from '../../../../node/client/tables/order/outcome.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { status } from '../../../support/nodes/client-answers.ts';
 
@@ -12,7 +13,7 @@ test.each([
   [{}, 'failed; there is no proof'],
   [{ receipt: new Uint8Array(1) }, 'failed; that is proved only for this attempt'],
 ])('a failure with %j says: %s', (detail, text) => {
-  const error = asWriteError(new TableError('TABLE_JOB_FAILED', 'failed', detail), true);
+  const error = writeError(new TableError('TABLE_JOB_FAILED', 'failed', detail), true);
   expect(error).toMatchObject({ mayBeApplied: true, message: expect.stringContaining(text) });
 });
 
@@ -39,7 +40,8 @@ test.each([
   const error = Object.assign(new TableError('TABLE_WRITE_TIMEOUT', 'refused'), {
     overloaded: true,
   });
-  expect(await explainTimeout(node, error)).toBe(error);
-  expect('overloaded' in error).toBe(isOverload);
-  expect(error.message.includes('the network is waiting for')).toBe(!isOverload);
+  const explained = (await explainTimeout(node, error)) as TableError;
+  expect(explained).toMatchObject({ name: 'TableError', code: 'TABLE_WRITE_TIMEOUT' });
+  expect('overloaded' in explained).toBe(isOverload);
+  expect(explained.message.includes('the network is waiting for')).toBe(!isOverload);
 });

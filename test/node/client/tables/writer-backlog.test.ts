@@ -2,8 +2,9 @@
 // costs a fast table nothing.
 // Method: four writers with endless messages feed a model of groups and their deadline, in virtual time,
 // with and without the limit.
+
 import { expect, test } from 'vitest';
-import { writerBacklog } from '../../../../node/client/tables/calls/backlog.ts';
+import { ByteWindow, backlogWindow } from '../../../../node/client/tables/calls/pace.ts';
 import { largeGroupLimits } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 
@@ -18,7 +19,7 @@ type Model = { orderMs: number; isLimited: boolean };
 function efficiency({ orderMs, isLimited }: Model): number {
   let nowMs = 0;
   const writers = [0, 1, 2, 3].map(() => ({
-    backlog: writerBacklog(() => nowMs),
+    backlog: new ByteWindow(backlogWindow, () => nowMs),
     waiting: [] as ((isApplied: boolean) => void)[],
   }));
   // A writer begins with a short order, which measures its messages.
@@ -30,7 +31,10 @@ function efficiency({ orderMs, isLimited }: Model): number {
     // The next group begins before the writers hear of the last one.
     const group = writers.flatMap(({ waiting }) => waiting.splice(0, groupOrderCount / 4));
     for (const { backlog, waiting } of writers)
-      while (waiting.length < placedOrderCount && (!isLimited || backlog.hasRoom()))
+      while (
+        waiting.length < placedOrderCount &&
+        (!isLimited || backlog.hasRoom(largeOrderLimits.bytes))
+      )
         waiting.push(backlog.enter(largeOrderLimits.bytes));
     const runMs = group.length * orderMs;
     const deadlineMs = deadlineMsOf(group.length);
@@ -55,14 +59,14 @@ test.each([20, 150, 400])('a table that needs %i ms is hardly slowed down', (ord
 
 test('a failed order frees its room, and says nothing about the rate', () => {
   let nowMs = 0;
-  const backlog = writerBacklog(() => nowMs);
+  const backlog = new ByteWindow(backlogWindow, () => nowMs);
   const first = backlog.enter(100);
   nowMs += 1_000;
   first(true);
   for (const _ of [1, 2]) {
     const end = backlog.enter(2 * largeOrderLimits.bytes);
-    expect(backlog.hasRoom()).toBe(false);
+    expect(backlog.hasRoom(largeOrderLimits.bytes)).toBe(false);
     end(false);
-    expect(backlog.hasRoom()).toBe(true);
+    expect(backlog.hasRoom(largeOrderLimits.bytes)).toBe(true);
   }
 });

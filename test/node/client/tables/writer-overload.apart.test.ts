@@ -1,12 +1,13 @@
 // Goal: under overload, a writer answers what is applied, refuses the surplus early, and recovers.
 // Method: a model of a table that runs all waiting orders as one group, in virtual time.
+
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { abortable, wait } from '../../../../node/base/async.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
-import { openWriter } from '../../../../node/client/tables/calls/queue.ts';
-import type { WriteError } from '../../../../node/client/tables/order/write-error.ts';
+import type { WriteError } from '../../../../node/client/tables/order/outcome.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
+import { callWriter } from '../../../support/tables/model-writer.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -33,7 +34,7 @@ function modelTable({ perSecond, delayMs = 300, isSeatDown = false, bytes = 120 
       }
     }
   };
-  const writer = openWriter({
+  const writer = callWriter({
     isLarge: () => true,
     pages: () => 0,
     isSeatDown: () => isSeatDown,

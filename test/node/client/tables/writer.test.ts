@@ -1,13 +1,14 @@
 // Goal: every message of a writer takes effect at most once, and its caller learns what became of it.
 // Method: seeded callers against a model of a table, which has the limits of an order.
+
 import { expect, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
-import type { AppliedBatch } from '../../../../node/client/tables/batches/apply.ts';
-import { writerOrderCountMax } from '../../../../node/client/tables/calls/packs.ts';
-import { openWriter } from '../../../../node/client/tables/calls/queue.ts';
+import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
+import { writerOrderCountMax } from '../../../../node/client/tables/calls/queue.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
+import { stepWriter } from '../../../support/tables/model-writer.ts';
 
 type Asked = { fanOut?: number; fuel?: number; is?: string; pad?: string };
 const receipt = new Uint8Array(1);
@@ -40,7 +41,7 @@ function modelTable(answer = immediate) {
     return { version, receipt, refusals, messages: sum('fanOut', 2) } as unknown as AppliedBatch;
   };
   const { signal } = new AbortController();
-  const writer = openWriter({
+  const writer = stepWriter({
     isLarge: () => false,
     pages: () => 1,
     apply,

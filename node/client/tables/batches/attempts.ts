@@ -1,19 +1,15 @@
 /**
- * Decides whether a write is sent again, and how. This file has no I/O and no clock.
+ * Decides by which route a batch is sent again. This file has no I/O and no clock.
  *
  * An *attempt* is an order or a bulk batch with a tag of its own. A new attempt needs a proof that the one
- * before had no effect. An order that was only refused is *offered* again with the same tag, which needs no
- * proof, because the ledger accepts a tag once.
+ * before had no effect.
  */
 
 import { assert, unreachable } from '../../../../protocol/assert.ts';
 import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
 import { notSmallCode } from '../../../../protocol/table/encoding/orders.ts';
+import { isWorthResending, type RetryTerms } from '../order/retry.ts';
 
-/** How often one call sends a batch again after a failure that its messages did not cause. */
-export const resendCountMax = 3;
-/** How often, and after how many milliseconds, a writer's order is offered again to a full queue. */
-export const busyRetries = { count: 120, ms: 1_000 };
 /** A node could claim that other calls sent our failed attempts, so that we keep paying for new ones. */
 export const idAttemptCountMax = 256;
 
@@ -34,11 +30,8 @@ const advancingCodes: ReadonlySet<string | null> = new Set([
 /** Whether an attempt that has ended with this code is the last of its id, for every call. */
 export const isOutcomeOfId = (code: string | null): boolean => !advancingCodes.has(code);
 
-type WriteTerms = {
-  /** A writer packs the messages of many callers. A `direct` caller sends its own batch. */
-  readonly caller: 'direct' | 'writer';
+type WriteTerms = RetryTerms & {
   readonly hasId: boolean;
-  readonly isProgramPinned: boolean;
   readonly messageCount: number;
   /** Whether each attempt is first tried as an order. */
   readonly prefersOrder: boolean;
@@ -55,11 +48,6 @@ export type WriteAttempt = WriteTerms & {
   readonly route: 'order' | 'bulk';
   /** How many of the earlier attempts of an id were made by other calls. */
   readonly repeatedCount: number;
-  /** How often this attempt has waited for a full queue, and how often it was refused otherwise. */
-  readonly busyCount: number;
-  readonly refusedCount: number;
-  /** The time to wait before the next offer. */
-  readonly pauseMs: number;
 };
 
 /** A proved record. `code` is null if the write was applied. */
@@ -71,28 +59,19 @@ type OrderEnded = {
   readonly isRepeated: boolean;
   readonly mayBeLarge: boolean;
 };
-/** A refusal by the node or by our own checks, which proves nothing. */
-type OrderRefused = {
-  readonly kind: 'order-refused';
-  readonly code: string;
-  readonly isHeadFresh: boolean;
-};
 
 /** An attempt whose outcome is unknown ends its call with an error, so it has no case here. */
 export type AttemptOutcome =
   | OrderEnded
-  | OrderRefused
   /** A proved record, or a proof that the batch's transaction has failed. */
   | { readonly kind: 'bulk-ended'; readonly code: string | null }
   /** Nothing was sent: the batch fits into no order, or a new program takes it only as an order. */
   | { readonly kind: 'needs-bulk' | 'needs-order' };
 
-const firstOffer = { busyCount: 0, refusedCount: 0, pauseMs: 0 };
-
 export function firstAttempt(terms: WriteTerms): WriteAttempt {
   assert(terms.prefersOrder || !terms.hasId, 'a write with an id is an order');
   const route = terms.prefersOrder ? 'order' : 'bulk';
-  return { ...terms, ...firstOffer, route, number: 0, repeatedCount: 0 };
+  return { ...terms, route, number: 0, repeatedCount: 0 };
 }
 
 /** Returns null if the call ends with this outcome. */
@@ -100,8 +79,6 @@ export function nextAttempt(attempt: WriteAttempt, outcome: AttemptOutcome): Wri
   const isOfBulk = outcome.kind === 'bulk-ended' || outcome.kind === 'needs-order';
   assert(isOfBulk === (attempt.route === 'bulk'), 'an outcome belongs to the route that was taken');
   switch (outcome.kind) {
-    case 'order-refused':
-      return afterRefusal(attempt, outcome);
     case 'order-ended':
       if (hasSpentBudget(attempt, outcome)) return null;
       return attempt.hasId ? afterOrderWithId(attempt, outcome) : afterOrder(attempt, outcome);
@@ -114,20 +91,6 @@ export function nextAttempt(attempt: WriteAttempt, outcome: AttemptOutcome): Wri
     default:
       return unreachable(outcome);
   }
-}
-
-function afterRefusal(
-  attempt: WriteAttempt,
-  { code, isHeadFresh }: OrderRefused,
-): WriteAttempt | null {
-  const { caller, isProgramPinned, busyCount, refusedCount } = attempt;
-  if (code === 'TABLE_BUSY' && caller === 'writer' && busyCount < busyRetries.count)
-    return { ...attempt, busyCount: busyCount + 1, pauseMs: busyRetries.ms };
-  const followsNewProgram =
-    code === 'TABLE_OTHER_PROGRAM' && !isProgramPinned && refusedCount < resendCountMax;
-  // A refusal may be due to a cached head, so only one with a fresh head counts.
-  if (isHeadFresh && !followsNewProgram) return null;
-  return { ...attempt, refusedCount: refusedCount + 1, pauseMs: 0 };
 }
 
 /** An order that expires can pay its whole budget. The next could only pay a fee, and report another failure. */
@@ -161,10 +124,8 @@ function afterOrderWithId(
 /** Sends the same batch again if it is likely to succeed after this failure. */
 function resend(attempt: WriteAttempt, code: string | null): WriteAttempt | null {
   const { caller, hasId, isProgramPinned, number, repeatedCount } = attempt;
-  if (number - repeatedCount >= resendCountMax) return null;
-  if (code === 'TABLE_OTHER_PROGRAM') return isProgramPinned ? null : advance(attempt);
-  const isOutage = code === 'TABLE_JOB_FAILED' || code === 'TABLE_NOT_STORED';
-  return isOutage && (hasId || caller === 'writer') ? advance(attempt) : null;
+  const failed = { code, isProgramPinned, resendCount: number - repeatedCount };
+  return isWorthResending(failed, hasId || caller === 'writer') ? advance(attempt) : null;
 }
 
 function advance(attempt: WriteAttempt): WriteAttempt {
