@@ -96,5 +96,5 @@ export function nativeKeys(seed: Uint8Array): SeatKeys {
   // The result is copied, because a Buffer may keep a shared pool alive.
   const keyedHash = (bytes: Uint8Array): Uint8Array =>
     new Uint8Array(createHmac('sha256', secrets.salt).update(bytes).digest());
-  return fromSeed({ publicKey, vrfPublicKey, sign, vrfProve, keyedHash });
+  return fromSeed(seed, { publicKey, vrfPublicKey, sign, vrfProve, keyedHash });
 }

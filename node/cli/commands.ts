@@ -169,6 +169,9 @@ export async function commandsFor(words: readonly string[]): Promise<readonly Co
     const { nodeStart, nodeRestore } = await import('./node/start.ts');
     return [...(await loaded(() => false)), nodeStart, nodeRestore];
   }
+  // Scripts call this command in loops, and the other commands of tables need twice its code.
+  if (first === 'table' && second === 'call')
+    return [...(await loaded(() => false)), (await import('./table/call.ts')).tableCall];
   if (firstWords.some(({ word }) => word === first)) return loaded(({ word }) => word === first);
   // The general help shows the arguments of single commands, but only the summary of a group.
   return loaded(({ word, summary }) => summary === undefined || words.includes(word));

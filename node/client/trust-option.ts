@@ -41,3 +41,8 @@ export function trustedGenesis(
   };
   return askAnyNode(client, read, { signal });
 }
+
+/** Relaxes the policy in a node's trust file, since the reader did not choose that policy. */
+export function anyTerms(trust: Trust): Trust {
+  return { ...trust, policy: { ...trust.policy, loss: '0.1', adversary: '1/20' } };
+}

@@ -38,6 +38,8 @@ export function fastestSuite(): CryptoSuite {
   return cachedSuite;
 }
 
+export { nativeKeys as fastestKeys } from '../base/crypto.ts';
+
 export function openHost(options: HostOptions): JobHost {
   installSha256(nativeSha256);
   const { signal, emit, environment = process.env, resolvePath = resolve } = options;

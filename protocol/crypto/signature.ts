@@ -130,19 +130,19 @@ export const portableSuite: CryptoSuite = {
   vrfVerify,
 };
 
-/** The public key of each `sign` that was derived from a seed. */
-const seedSigners = new WeakMap<object, Uint8Array>();
+/** The public key and the seed of each `sign` that was derived from a seed. */
+const seedSigners = new WeakMap<object, readonly [Uint8Array, Uint8Array]>();
 
-/** Records that these keys were derived from a seed, for {@link hasSeed}. */
-export function fromSeed(keys: SeatKeys): SeatKeys {
-  seedSigners.set(keys.sign, keys.publicKey);
+/** Records that these keys were derived from a seed, for {@link seedOf}. */
+export function fromSeed(seed: Uint8Array, keys: SeatKeys): SeatKeys {
+  seedSigners.set(keys.sign, [keys.publicKey, Uint8Array.from(seed)]);
   return keys;
 }
 
-/** Whether `sign` and `publicKey` come from the same seed, so that signatures need no check. */
-export function hasSeed(keys: { readonly publicKey: Uint8Array; readonly sign: object }): boolean {
-  const publicKey = seedSigners.get(keys.sign);
-  return publicKey !== undefined && publicKey === keys.publicKey;
+/** The seed of both `sign` and `publicKey`, if they have the same. Their signatures then need no check. */
+export function seedOf(keys: { readonly publicKey: Uint8Array; readonly sign: object }) {
+  const [publicKey, seed] = seedSigners.get(keys.sign) ?? [];
+  return publicKey === keys.publicKey ? seed : undefined;
 }
 
 /** The keys of a seat, from its 32-byte seed, in plain JavaScript. */
@@ -151,5 +151,5 @@ export function portableKeys(seed: Uint8Array): SeatKeys {
   const { publicKey, sign } = signer(secrets.signing);
   const { publicKey: vrfPublicKey, prove: vrfProve } = vrfProver(secrets.vrf);
   const keyedHash = (bytes: Uint8Array) => hmacSha256(secrets.salt, bytes);
-  return fromSeed({ publicKey, vrfPublicKey, sign, vrfProve, keyedHash });
+  return fromSeed(seed, { publicKey, vrfPublicKey, sign, vrfProve, keyedHash });
 }

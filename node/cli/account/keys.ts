@@ -3,7 +3,7 @@
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { parseCid } from '../../../protocol/merkle/cid.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
-import { devAccount, devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeKeys, nativeSuite } from '../../base/crypto.ts';
 import { defaultPriceLimitFactor } from '../../base/defaults.ts';
@@ -62,7 +62,7 @@ export async function accountKey(text: string, genesis: Genesis): Promise<Uint8A
     // The private key of a dev account is public, so on other networks anyone could take its tokens.
     if (!isDevGenesis(genesis))
       throw usageError(`${text} exists only on development networks`, 'Give a public key.');
-    return devAccount(Number(index)).publicKey;
+    return nativeKeys(devAccountSeed(Number(index))).publicKey;
   }
   const key = savedBytes(text, publicKeyBytes);
   if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
@@ -123,5 +123,5 @@ export async function keysOf(
       'For any other account give only --key-file.',
     );
   await accountKey(account, genesis);
-  return devAccount(Number(account.slice(3)));
+  return nativeKeys(devAccountSeed(Number(account.slice(3))));
 }

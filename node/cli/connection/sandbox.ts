@@ -3,7 +3,6 @@
 import { availableParallelism } from 'node:os';
 import { sandboxCountMax } from '../../base/defaults.ts';
 import { folderFiles } from '../../program/files.ts';
-import { createExecutor } from '../../sandbox/executor/pool.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -26,6 +25,7 @@ export function sandboxCount({ environment }: Pick<Context, 'environment'>): num
 
 /** Starts sandbox processes that are closed when the command ends. */
 export async function sandboxFor(context: Context, children = 1): Promise<FiledExecutor> {
+  const { createExecutor } = await import('../../sandbox/executor/pool.ts');
   const folder = scratchFolder(context);
   const executor = await createExecutor({ readable: [folder], children });
   context.onExit(() => executor.close());

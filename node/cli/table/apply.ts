@@ -1,6 +1,5 @@
 /** The command `table apply`. */
 
-import { parseJson } from '../../../protocol/json.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
 import { cidView } from '../../api-schema/table-views.ts';
@@ -9,7 +8,6 @@ import type { PiecesDone } from '../../client/tables/batches/follow.ts';
 import type { AppliedBatch } from '../../client/tables/batches/result.ts';
 import { timeoutMsMax } from '../../client/tables/order/deadline.ts';
 import { piecesText } from '../../client/tables/text.ts';
-import { parseFuel } from '../../program/fuel.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { batchIn } from '../../verifier/tables/rows-file.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
@@ -25,6 +23,8 @@ import {
   changedRowLines,
   countOption,
   fileOption,
+  fuelOption,
+  parseJsonArgument,
   parseTime,
   printResult,
   programOf,
@@ -38,22 +38,6 @@ import { batchProgress } from './progress.ts';
 import { pieceSaver, refusedRequests, writeRefusals } from './refusals-file.ts';
 import { showSplit } from './split-lines.ts';
 import { hadNoEffect, superviseTicket, ticketsOf } from './supervise-ticket.ts';
-
-export const fuelOption = {
-  ...countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
-  parse: parseFuel,
-};
-
-export function parseJsonArgument(name: string, text: string | undefined): unknown {
-  try {
-    return text === undefined ? undefined : parseJson(text);
-  } catch {
-    throw usageError(
-      `${name} ${plainText(text!, 80)} is not JSON`,
-      `Put it in single quotes: '{"kind":"interest"}'.`,
-    );
-  }
-}
 
 /** An edit with one of these codes has been counted as an approval, which is its outcome. */
 const approvalCodes: readonly unknown[] = ['TABLE_APPROVAL_PENDING', 'TABLE_ALREADY_DECIDED'];

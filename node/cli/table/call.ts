@@ -6,16 +6,16 @@ import { priceLimit } from '../account/keys.ts';
 import { maxAge } from '../connection/connect.ts';
 import { defineCommand, flagOf, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { fuelOption, parseJsonArgument } from './apply.ts';
 import { inputFileOptions } from './input-file.ts';
 import {
   countOption,
   fileOption,
-  type Opened,
+  fuelOption,
+  parseJsonArgument,
   tableArgument,
   tableOptions,
   textOption,
-  withTables,
+  withSession,
 } from './open.ts';
 import { ticketsOf } from './supervise-ticket.ts';
 
@@ -112,32 +112,34 @@ export const tableCall = defineCommand({
         `Repeat both in every retry. For a first attempt, use --created-ms ${Date.now()}.`,
       );
     const fuel = values.fuel === undefined ? undefined : BigInt(values.fuel);
-    // Loaded on demand, so that help is fast.
-    const { networkAccess } = await import('../../client/typed/network.ts');
-    const { outlineIn } = await import('../../client/typed/outline.ts');
-    const { callers } = await import('./call-operations.ts');
-    // Only the table knows whether the operation writes, and so whether it needs the user's key.
-    const call = (use: 'read' | 'write', known?: CallKind): Promise<void> => {
-      const work = async ({ tables, table, session }: Opened): Promise<void> => {
-        const address = tables.address(table);
-        const access = await networkAccess(session, address, fuel);
+    await withSession(
+      context,
+      values,
+      'read',
+      async ({ table, session: reading, writingSession }) => {
+        // Loaded on demand, so that help is fast, and a transaction loads no code of the other kinds.
+        const { openDefinition } = await import('../../client/typed/open-version.ts');
+        const { namedTable } = await import('../../client/tables/read/read.ts');
+        const address = namedTable(reading, table);
+        const opened = await openDefinition(reading, address);
+        const { operations } =
+          (await opened.carriedOutline()) ??
+          (await (await import('../../client/typed/outline.ts')).outlineIn(opened));
+        const kind = checkedKind(operations, values);
+        // Only the table knows whether the operation writes, and so whether it needs the user's key.
+        const session = kind === 'query' ? reading : await writingSession();
+        const hasTicket = kind === 'bulk' || kind === 'transaction';
+        if (!hasTicket) context.output.writing(kind === 'query' ? null : false);
+        const call = { ...values, context, session, address, opened, input, fuel };
         try {
-          const kind =
-            known ?? checkedKind((await outlineIn(await access.latest({}))).operations, values);
-          if (kind !== 'query' && use === 'read') return await call('write', kind);
-          const hasTicket = kind === 'bulk' || kind === 'transaction';
-          if (!hasTicket) context.output.writing(kind === 'query' ? null : false);
-          await callers[kind]({ ...values, context, session, address, access, input, fuel });
+          if (kind === 'transaction')
+            await (await import('./call-transaction.ts')).callTransaction(call);
+          else await (await import('./call-operations.ts')).callOperation(kind, call);
         } catch (error) {
           if (!(error instanceof DefinitionMistake)) throw error;
           throw usageError(error.message, 'See: anwansi table call --help');
-        } finally {
-          await access.close();
         }
-      };
-      // The first round has named the trust file.
-      return withTables(context, values, use, work, use === 'write' ? () => {} : undefined);
-    };
-    await call('read');
+      },
+    );
   },
 });

@@ -1,7 +1,6 @@
 /** The input file of `table create`, `apply` and `restore`, and the options for reading it. */
 
 import { withoutRepeats } from '../../base/text.ts';
-import { findFiles } from '../../program/find-files.ts';
 import type { InputFile } from '../../program/input.ts';
 import { keyTwice, type Streamed, type TableMessage } from '../../verifier/tables/batch.ts';
 import type { RowFileOptions } from '../../verifier/tables/tabular-file.ts';
@@ -54,6 +53,7 @@ export async function openRowsFile(
   path: string,
   { output, signal }: Context,
 ): Promise<OpenedRowsFile> {
+  const { findFiles } = await import('../../program/find-files.ts');
   const [file, another] = await findFiles([path], { mayBeEmpty: true });
   if (another !== undefined) throw usageError(`${path} is several files`, 'Give one file.');
   const note = withoutRepeats((warning) => output.warn(`${path}: ${warning}`), warningCountMax);

@@ -1,17 +1,21 @@
 /** The code shared by the `table` commands: options, account and output. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { parseJson } from '../../../protocol/json.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { sourceOf } from '../../../protocol/receipt/job/question.ts';
-import { loadStepProgram } from '../../authoring/load-program.ts';
+import { nativeKeys, nativeSuite, rememberingSuite } from '../../base/crypto.ts';
 import { instantMs } from '../../base/printed-values.ts';
 import { release } from '../../base/release.ts';
 import { cutText, plainText, withoutControls } from '../../base/text.ts';
+import type { AccountKeys } from '../../client/accounts/signer.ts';
 import { spaceWarner } from '../../client/tables/low-space.ts';
 import type { ChangedRows } from '../../client/tables/read/changed-rows.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { TableAccount } from '../../client/tables/tables.ts';
+import { anyTerms } from '../../client/trust-option.ts';
 import { builtBy, releaseOf } from '../../program/build-hint.ts';
+import { parseFuel } from '../../program/fuel.ts';
 import { tableProgram } from '../../program/kind.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { accountKey, keysOf, type PriceValues, priceLimitOf } from '../account/keys.ts';
@@ -31,6 +35,22 @@ export const fileOption = (describe: string) =>
   ({ kind: 'target', placeholder: 'FILE', describe }) as const;
 export const countOption = (placeholder: string, describe: string, min = 0, max = 2 ** 48) =>
   ({ kind: 'integer', placeholder, describe, min, max }) as const;
+
+export const fuelOption = {
+  ...countOption('N', 'Fuel for each message. Default: chosen automatically.', 1, 2 ** 30),
+  parse: parseFuel,
+};
+
+export function parseJsonArgument(name: string, text: string | undefined): unknown {
+  try {
+    return text === undefined ? undefined : parseJson(text);
+  } catch {
+    throw usageError(
+      `${name} ${plainText(text!, 80)} is not JSON`,
+      `Put it in single quotes: '{"kind":"interest"}'.`,
+    );
+  }
+}
 
 export const tableOptions = {
   ...nodeOptions,
@@ -52,58 +72,78 @@ type TableValues = OptionValues<typeof tableOptions> &
     readonly table?: string;
   };
 /** `table` is the table argument in the form that the client library expects. */
-export type Opened = {
-  readonly tables: TableAccount;
+type OpenedSession = {
   readonly table: string;
   readonly genesis: Genesis;
   readonly session: TableSession;
+  /** For a command that finds out only from the table that it writes. */
+  readonly writingSession: () => Promise<TableSession>;
 };
+export type Opened = Omit<OpenedSession, 'writingSession'> & { readonly tables: TableAccount };
 
 /**
- * @param use - A `report` repeats what the node says, and ignores `--trust`. Only a `write` needs a key
- *   for another owner's table. A `replay` is a read that runs whole groups, so it gets several sandboxes.
+ * A `report` repeats what the node says, and ignores `--trust`. Only a `write` needs a key for another
+ * owner's table. A `replay` is a read that runs whole groups, so it gets several sandboxes.
  */
+type TableUse = 'report' | 'read' | 'replay' | 'write';
+
 export function withTables<T>(
   context: Context,
   values: TableValues,
-  use: 'report' | 'read' | 'replay' | 'write',
+  use: TableUse,
   work: (opened: Opened) => Promise<T>,
-  noteTrust: (note: string) => void = context.output.note,
+): Promise<T> {
+  return withSession(context, values, use, async (opened) => {
+    const { tableAccountOf } = await import('../../client/tables/tables.ts');
+    return work({ ...opened, tables: tableAccountOf(opened.session) });
+  });
+}
+
+export function withSession<T>(
+  context: Context,
+  values: TableValues,
+  use: TableUse,
+  work: (opened: OpenedSession) => Promise<T>,
 ): Promise<T> {
   const sandboxes = use === 'replay' ? sandboxCount(context) : 1;
   return askNode(values, context, async (node) => {
-    const { signal } = context;
-    const [{ openSession, tableAccountOf }, genesis] = await Promise.all([
-      import('../../client/tables/tables.ts'),
-      node.genesis({ signal }),
-    ]);
-    const { table: given = '' } = values;
-    const { table, isOwn } = await tableOfWord(given, genesis);
-    const needsKey = use === 'write' || isOwn;
-    const trust =
-      use === 'report' ? undefined : await chosenTrust(node, values.trust, context, noteTrust);
-    // Some changes are sent before any proof is read.
-    if (use === 'write') checkNetwork(trust!, genesis);
-    const opened = await openSession({
+    const { sessionOn } = await import('../../client/tables/open-session.ts');
+    const trust = use === 'report' ? undefined : await chosenTrust(node, values.trust, context);
+    const options = {
       node,
-      signal,
+      signal: context.signal,
       priceLimit: priceLimitOf(values),
       onLowBalance: context.output.warn,
       onAdvice: context.output.note,
       retryPolicy: waitNotes(node.url, context),
-      keys: needsKey ? await keysOf(values, genesis, context) : undefined,
-      trust: values.trust === undefined ? undefined : trust,
+      trust: values.trust === undefined ? trust && anyTerms(trust) : trust,
       executor: () => sandboxFor(context, sandboxes),
-    });
-    const warnOfSpace = spaceWarner(context.output.warn);
-    const session = { ...opened, explainsRefusals: true, warnOfSpace };
-    const tables = tableAccountOf(session);
-    return work({ tables, table, genesis, session }).catch((error: unknown) => {
+    };
+    const keyless = {
+      ...(await sessionOn(options, { suite: rememberingSuite(nativeSuite), keysOf: nativeKeys })),
+      explainsRefusals: true,
+      warnOfSpace: spaceWarner(context.output.warn),
+    };
+    const { genesis } = keyless;
+    const { table: given = '' } = values;
+    const { table, isOwn } = await tableOfWord(given, genesis);
+    let keys: AccountKeys | undefined;
+    const keyed = async (): Promise<TableSession> => {
+      keys ??= await keysOf(values, genesis, context);
+      return { ...keyless, keys, account: keys.publicKey };
+    };
+    const writingSession = (): Promise<TableSession> => {
+      // Some changes are sent before any proof is read.
+      checkNetwork(trust!, genesis);
+      return keyed();
+    };
+    const session = await (use === 'write' ? writingSession() : isOwn ? keyed() : keyless);
+    return work({ table, genesis, session, writingSession }).catch((error: unknown) => {
       const isUnknown = error instanceof TableError && error.code === 'TABLE_UNKNOWN';
       if (!isUnknown || !isOwn) throw error;
       throw catalogued(
         error.code,
-        `account ${shortened(hex(tables.account))} has no table ${plainText(given, 80)}`,
+        `account ${shortened(hex(session.account))} has no table ${plainText(given, 80)}`,
         'Use OWNER/NAME for another account’s table. To list all tables: anwansi table list --all',
         claimOf(error),
       );
@@ -168,6 +208,7 @@ export function changedRowLines({ rows, truncated }: ChangedRows): readonly stri
 /** Loads the program that an option names. */
 export async function programOf(given: string, context: Context): Promise<Uint8Array | null> {
   if (given === 'none') return null;
+  const { loadStepProgram } = await import('../../authoring/load-program.ts');
   const program = tableProgram(await loadStepProgram(given, context.resolvePath));
   if (sourceOf(program) !== null && releaseOf(program) !== release)
     context.output.note(

@@ -10,7 +10,6 @@ import {
 } from '../../../protocol/receipt/trust/trust.ts';
 import { savedText } from '../../base/saved-text.ts';
 import { isMissing } from '../../base/system-error.ts';
-import { fileKindOf } from '../../verifier/kinds.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 
@@ -38,6 +37,7 @@ export async function readProof(file: string): Promise<Uint8Array> {
   if (found.size > proofFileBytesMax)
     throw other(`is too large to be a receipt or a proof (${found.size} bytes)`);
   const bytes = new Uint8Array(await readFile(file));
+  const { fileKindOf } = await import('../../verifier/kinds.ts');
   if (fileKindOf(bytes) !== null) return bytes;
   const { isSideFile } = await import('../../verifier/tables/input.ts');
   if (isSideFile(bytes))

@@ -1,6 +1,6 @@
 /** The keys of an account, and the one place where the client asks them for a signature. */
 import { hex } from '../../../protocol/bytes.ts';
-import { hasSeed, verifySignature } from '../../../protocol/crypto/signature.ts';
+import { seedOf, verifySignature } from '../../../protocol/crypto/signature.ts';
 import type { SeatKeys } from '../../../protocol/crypto/suite.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
 import { lifeMs } from '../../api-schema/bids.ts';
@@ -32,7 +32,7 @@ export async function signAs(
   message: Uint8Array,
   signal: AbortSignal = new AbortController().signal,
 ): Promise<Uint8Array> {
-  if (hasSeed(keys)) return keys.sign(message);
+  if (seedOf(keys)) return keys.sign(message);
   signal.throwIfAborted();
   const signer = `the signer of account ${hex(keys.publicKey)}`;
   // A transaction has expired by then, so a later signature would be useless.

@@ -339,6 +339,7 @@ function clientOn(
     ...{ [transportKey]: transport, [latestKey]: latest, [memberKey]: memberClient },
     ...stores,
     ...chain,
+    status: (asking) => chain.status(asking).then(latest.noteStatus),
     state: (key, asking) => latest.reported(chain.state(key, asking), asking),
     ...jobEndpoints(transport),
     ...accountEndpoints(transport, latest),

@@ -36,6 +36,8 @@ export type LatestReads = {
     read: Promise<T>,
     judging: Judging,
   ) => Promise<{ readonly value: T & Freshness; readonly age: AgeOfBlock }>;
+  /** Notes a status that was read for another purpose, so that the next read does not ask again. */
+  readonly noteStatus: (status: Status) => Status;
   /** Tells `onStale` about the read that the caller has settled on. */
   readonly announce: <T extends Freshness>(freshness: T) => T;
 };
@@ -109,6 +111,10 @@ export function latestReads(
     });
   return {
     announce,
+    noteStatus: (status) => {
+      last = { status, at: performance.now() };
+      return status;
+    },
     reported: async (read, asking) => {
       const view = await orUnknown(read, asking);
       const { blockTimeMs, staleWarning } = view;

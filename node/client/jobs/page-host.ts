@@ -22,6 +22,8 @@ export function fastestSuite(): CryptoSuite {
   return portableSuite;
 }
 
+export { portableKeys as fastestKeys } from '../../../protocol/crypto/signature.ts';
+
 export function openHost({ emit }: HostOptions): JobHost {
   const unavailable = async (): Promise<never> => {
     throw invalidOptions(

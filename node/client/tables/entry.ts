@@ -1,19 +1,23 @@
 /** Decides whether a table accepts a write, which export of its program gets it, and whether a table can have a program. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { mayWrite } from '../../../protocol/ledger/tables/lifecycle.ts';
 import type { TableHead, TransitionRequest } from '../../../protocol/ledger/tables/store.ts';
+import type { Cid } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { transactExport } from '../../../protocol/wasm/abi.ts';
+import { ProgramError } from '../../../protocol/wasm/error.ts';
 import { readModule } from '../../../protocol/wasm/sections.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import { abortable } from '../../base/async.ts';
+import { abortable, wholeWithin } from '../../base/async.ts';
 import { remembered } from '../../base/cache/memo.ts';
-import { exportsTransact } from '../../sandbox/executor/program.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
-import { TableError } from '../../verifier/tables/error.ts';
-import type { Status } from '../http/http.ts';
-import { fetchBlob } from './local/reexecute.ts';
+import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
+import { askAnyNode } from '../http/any-node.ts';
+import { ApiError } from '../http/error.ts';
+import type { Client, Status } from '../http/http.ts';
 import { hasLargeOrders } from './order/basis.ts';
 import type { KnownProgram, TableEntry, TableSession } from './session.ts';
 
@@ -24,9 +28,30 @@ export const tableEntries: readonly TableEntry[] = ['transact', 'step'];
 
 /** A program without `transact` is taken to have a step, as the ledger does. */
 export function knownProgram(bytes: Uint8Array): KnownProgram {
-  if (!exportsTransact(bytes)) return { bytes, entries: ['step'] };
-  const hasStep = readModule(bytes).exports.some(({ name }) => name === 'anw_render');
-  return { bytes, entries: hasStep ? tableEntries : ['transact'] };
+  const exported = unlessThrown(ProgramError, () => readModule(bytes))?.exports ?? [];
+  const has = (wanted: string): boolean => exported.some(({ name }) => name === wanted);
+  if (!has(transactExport.name)) return { bytes, entries: ['step'] };
+  return { bytes, entries: has('anw_render') ? tableEntries : ['transact'] };
+}
+
+/** Downloads a blob, which the HTTP client checks against its content id. */
+export async function fetchBlob(
+  { node, signal }: { readonly node: Client; readonly signal?: AbortSignal | undefined },
+  what: string,
+  cid: Uint8Array,
+  bytesMax: number,
+): Promise<Uint8Array> {
+  const download = async (one: Client): Promise<Uint8Array> => {
+    const bytes = await wholeWithin(one.getBlob(cid as Cid, { signal }), bytesMax);
+    if (bytes === null) throw wrongAnswer(`a ${what} that is too long`);
+    return bytes;
+  };
+  try {
+    return await askAnyNode(node, download, { signal });
+  } catch (cause) {
+    if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
+    throw new TableError('TABLE_NOT_RUN', `the node does not have its ${what}`, {}, { cause });
+  }
 }
 
 export function fetchProgram(session: TableSession, cid: Uint8Array): Promise<Uint8Array> {
@@ -142,7 +167,7 @@ export function checkInstallable(
   status: Pick<Status, 'rules'>,
   head?: TableHead,
 ): void {
-  if (!program || !exportsTransact(program)) return;
+  if (!program || !knownProgram(program).entries.includes('transact')) return;
   if (!hasLargeOrders(session, status))
     throw new TableError(
       'TABLE_TRANSACT_UNSUPPORTED',

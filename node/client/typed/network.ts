@@ -1,181 +1,31 @@
 /** Gives a typed client its access to a table on a network. */
 
-import { hex, sameBytes } from '../../../protocol/bytes.ts';
-import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
-import type { WatchRequest } from '../../api-schema/watched-spans.ts';
-import { wait } from '../../base/async.ts';
-import { separator } from '../../definition/keys.ts';
-import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
-import { carriedOutline } from '../../program/outline-section.ts';
-import type { TableMessage } from '../../verifier/tables/batch.ts';
-import { TableError } from '../../verifier/tables/error.ts';
-import { mismatch } from '../http/blob-transfer.ts';
-import { ApiError, isBehind } from '../http/error.ts';
-import { anyAge, type Recency } from '../http/proved.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { nodeListOf } from '../http/transport.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { applyBatch } from '../tables/batches/apply.ts';
-import { checkTerms } from '../tables/batches/request.ts';
-import type { WriterSendOptions } from '../tables/calls/message.ts';
-import { type CallWriterOptions, openCalls } from '../tables/calls/network.ts';
-import { checkedAnswer } from '../tables/endpoints.ts';
-import { fetchProgram, programOf } from '../tables/entry.ts';
-import { proveOutcome } from '../tables/read/outcome-proof.ts';
-import { provedRange } from '../tables/read/range.ts';
-import { provedRow } from '../tables/read/read.ts';
-import { remoteTrie } from '../tables/read/trie-version.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
-import { holdRequest } from './held-requests.ts';
-
-/** The pause before a node that has too many watchers is asked again. */
-const watchLimitPauseMs = 10_000;
-/** The least time between two requests of a watcher, even if the node answers at once that nothing has changed. */
-const watchPauseMs = 1_000;
-
-function noDefinition(name: string): TableError {
-  const message = `the table ${name} needs the program of a definition, and the separator ${separator}`;
-  return new TableError('TABLE_NO_DEFINITION', message);
-}
+import { openDefinition, openLatest, openRows } from './open-version.ts';
+import { provableCalls } from './provable-calls.ts';
 
 /**
- * The scope `read` allows only the route for definitions. That for all blobs is tried next, because the
- * table may have a new program by now.
+ * @param opened - The result of `openDefinition`, if the caller has it.
+ * @throws TableError TABLE_UNKNOWN, TABLE_NO_DEFINITION
  */
-async function fetchDefinition(
-  session: TableSession,
-  table: Uint8Array,
-  name: string,
-  cid: Uint8Array,
-): Promise<Uint8Array> {
-  try {
-    return await checkedAnswer(session.ask, async ({ definition }) => {
-      const bytes = await definition(table, cid);
-      if (sameBytes(blobCid(bytes), cid)) return bytes;
-      throw mismatch(cid as Cid, formatCid(blobCid(bytes)));
-    });
-  } catch (refusal) {
-    if (!(refusal instanceof ApiError)) throw refusal;
-    return fetchProgram(session, cid).catch((error: unknown) => {
-      const isOutOfScope = error instanceof ApiError && error.code === 'API_SCOPE_REFUSED';
-      if (!isOutOfScope) throw error;
-      throw refusal.code === 'API_TABLE_UNKNOWN' ? noDefinition(name) : refusal;
-    });
-  }
-}
-
-async function awaitNotice(
-  { ask, signal, advise }: TableSession,
-  table: Uint8Array,
-  request: WatchRequest,
-): Promise<void> {
-  try {
-    for (;;) {
-      const askedMs = performance.now();
-      const { program, spans } = await ask.watch(table, request);
-      if (program || spans.length > 0) return;
-      await wait(Math.max(0, askedMs + watchPauseMs - performance.now()), signal);
-    }
-  } catch (error) {
-    if (!(error instanceof ApiError && error.code === 'API_WATCH_LIMIT')) throw error;
-    advise?.(`${error.code}: the node has too many watchers, so live answers will be delayed`);
-    await wait(watchLimitPauseMs, signal);
-  }
-}
-
-export async function openLatest(
-  session: TableSession,
-  table: Uint8Array,
-  recency: Recency,
-): Promise<OpenedVersion> {
-  const { name, version } = await openRows(session, table, recency);
-  if (version.programId === '') throw noDefinition(name);
-  return version;
-}
-
-/** The `programId` is empty if the table has no program. */
-async function openRows(
-  session: TableSession,
-  table: Uint8Array,
-  recency: Recency,
-): Promise<{ readonly name: string; readonly version: OpenedVersion }> {
-  const latest = await provedRow(session, table, '-', recency).catch((cause: unknown) => {
-    throw isBehind(cause)
-      ? new TableError('TABLE_READ_STALE', cause.message, {}, { cause })
-      : cause;
-  });
-  const { head, blockTimeMs } = latest;
-  const { name, program } = head;
-  if (head.format === 1 || head.separator !== separator) throw noDefinition(name);
-  const { createdMs } = head;
-  const installed = async () => {
-    if (program === null) throw noDefinition(name);
-    return programOf(session, program, (shared) => fetchDefinition(shared, table, name, program));
-  };
-  const version: OpenedVersion = {
-    version: head.version,
-    timeMs: blockTimeMs,
-    scope: { table: hex(table), createdMs },
-    rowCount: head.rows,
-    open: remoteTrie(session.ask, table, head),
-    proveRange: async (prefix) => (await provedRange(session, table, prefix, {}, latest)).proof,
-    runtime: async () => definitionRuntime((await installed()).bytes),
-    carriedOutline: async () => carriedOutline((await installed()).bytes),
-    programId: program === null ? '' : hex(program),
-    age: latest.age,
-    awaitChange: async (spans, signal) => {
-      if (program === null) throw noDefinition(name);
-      const request = { version: head.version, program, spans };
-      await holdRequest(session.node.url, signal, (own) =>
-        awaitNotice(withSignal(session, own), table, request),
-      );
-    },
-    withProgram: async (use) => {
-      const { bytes } = await installed();
-      if (!isDefinitionProgram(bytes)) throw noDefinition(name);
-      const executor = await session.executor();
-      const programPath = await executor.files.write(bytes);
-      const outline = carriedOutline(bytes);
-      const sandbox = { executor, programPath, signal: session.signal, outline };
-      return use(sandbox).finally(() => executor.files.remove(programPath));
-    },
-  };
-  return { name, version };
-}
-
-/** @throws TableError TABLE_UNKNOWN, TABLE_NO_DEFINITION */
 export async function networkAccess(
   session: TableSession,
   table: Uint8Array,
   fuel?: bigint,
+  opened?: OpenedVersion,
 ): Promise<TableAccess> {
-  // A plain program could give a meaning of its own to the messages of a definition.
-  const opened = await openLatest(session, table, anyAge);
-  await opened.withProgram(async () => undefined);
-  const firstOutline = await opened.carriedOutline();
+  const firstOutline = await (opened ?? (await openDefinition(session, table))).carriedOutline();
   return { ...accessThrough(openLatest, session, table, fuel), firstOutline };
 }
 
 /** For a deployment, which also reads a table that has no definition yet. */
 export function deploymentAccess(session: TableSession, table: Uint8Array): TableAccess {
   return accessThrough(async (...given) => (await openRows(...given)).version, session, table);
-}
-
-/** A writer of transactions, whose outcomes can each be proved alone. */
-export function provableCalls(
-  session: TableSession,
-  table: Uint8Array,
-  options: CallWriterOptions,
-) {
-  checkTerms({ fuel: options.fuel });
-  const writer = openCalls(session, table, options);
-  const send = async (line: TableMessage, sending: WriterSendOptions) => {
-    const outcome = await writer.send(line, sending);
-    const prove = async (): Promise<Uint8Array> =>
-      (await proveOutcome(session, table, outcome.receipt, outcome.line)).proof;
-    return { ...outcome, prove };
-  };
-  return { send, close: writer.close };
 }
 
 function accessThrough(

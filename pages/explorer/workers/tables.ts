@@ -13,7 +13,7 @@ import { openVersion, provedRow } from '../../../node/client/tables/read/read.ts
 import { rangeByUserKeys } from '../../../node/client/tables/read/user-keys.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { formatText } from '../../../node/client/tables/text.ts';
-import { openLatest } from '../../../node/client/typed/network.ts';
+import { openLatest } from '../../../node/client/typed/open-version.ts';
 import { outlineIn } from '../../../node/client/typed/outline.ts';
 import { readRows } from '../../../node/client/typed/reads.ts';
 import { confidenceSentences } from '../../../node/verifier/confidence.ts';

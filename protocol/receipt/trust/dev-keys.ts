@@ -43,7 +43,8 @@ export function devSeat(index: number): Seat {
   return seatWith(index, undefined);
 }
 
-function seatWith(index: number, keysOf: DevNetwork['keysOf']): Seat {
+/** @param keysOf - Used if the seat is not known yet. */
+export function seatWith(index: number, keysOf: DevNetwork['keysOf']): Seat {
   let seat = seats.get(index);
   if (seat === undefined) {
     const held = keysOf?.(devSeatSeed(index)) ?? devSeatKeys(index);

@@ -11,6 +11,7 @@
  * checkpoint forward to the seats of a later epoch. `dev-keys.ts` has the public keys of development
  * networks, whose signatures prove nothing.
  */
+
 import { assert, mark } from '../../assert.ts';
 import { hex, sameBytes, unhex } from '../../bytes.ts';
 import type { Digest } from '../../crypto/hash.ts';
@@ -33,7 +34,7 @@ import {
 import { compare, one, parseDecimal, type Ratio } from '../../ratio.ts';
 import { votesNeeded } from '../../sampling/plan.ts';
 import { TrustError } from '../error.ts';
-import { devSeat, devSeatCountMax } from './dev-keys.ts';
+import { type DevNetwork, devSeatCountMax, seatWith } from './dev-keys.ts';
 import { genesisHeader } from './genesis-header.ts';
 
 /** The weakest job that a reader accepts. */
@@ -98,9 +99,12 @@ export function checkpointOf(genesis: Genesis, policy: Policy): Checkpoint {
 }
 
 /** Whether a genesis is that of a development network. @see spec/protocol/receipt.md V12 */
-export function isDevGenesis({ seats }: Pick<Genesis, 'seats'>): boolean {
+export function isDevGenesis(
+  { seats }: Pick<Genesis, 'seats'>,
+  keysOf?: DevNetwork['keysOf'],
+): boolean {
   if (seats.length > devSeatCountMax) return false;
-  return seats.every((seat, index) => sameSeat(seat, devSeat(index)));
+  return seats.every((seat, index) => sameSeat(seat, seatWith(index, keysOf)));
 }
 
 /** Whether two lists hold the same seats in the same order. */

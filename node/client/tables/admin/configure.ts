@@ -1,4 +1,5 @@
 /** Sends the decisions of a table's owners. A new program gets here only through `../../deploy/install.ts`. */
+
 import { hex } from '../../../../protocol/bytes.ts';
 import {
   controlOf,
@@ -8,21 +9,16 @@ import {
 } from '../../../../protocol/ledger/tables/owners.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../../protocol/merkle/cid.ts';
-import type { Trust } from '../../../../protocol/receipt/trust/trust.ts';
 import { writerCountMax } from '../../../../protocol/table/encoding/change.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
+import { anyTerms } from '../../trust-option.ts';
 import type { TableSettings } from '../options.ts';
 import { currentHead } from '../read/current-head.ts';
 import { latestHead } from '../read/read.ts';
 import { liveTable, orderChange, type TableSession } from '../session.ts';
 import { changesControl, checkApproved, chosenControl, sortedAccounts } from './owners.ts';
-
-/** Relaxes the policy in a node's trust file, since the reader did not choose that policy. */
-export function anyTerms(trust: Trust): Trust {
-  return { ...trust, policy: { ...trust.policy, loss: '0.1', adversary: '1/20' } };
-}
 
 type StoredSettings = Pick<TableHead, 'program' | 'writers'>;
 

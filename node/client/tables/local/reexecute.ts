@@ -2,7 +2,7 @@
 
 import { sameBytes } from '../../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
-import { blobCid, type Cid } from '../../../../protocol/merkle/blob.ts';
+import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
 import type { TaggedOrder } from '../../../../protocol/receipt/table/audit.ts';
 import {
@@ -13,7 +13,6 @@ import {
 import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
 import { noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
-import { wholeWithin } from '../../../base/async.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { ClientError } from '../../../program/error.ts';
 import {
@@ -23,11 +22,11 @@ import {
   TableHostError,
 } from '../../../program/local-table.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { askAnyNode } from '../../http/any-node.ts';
 import { ApiError } from '../../http/error.ts';
 import type { Client } from '../../http/http.ts';
 import { tableEndpoints } from '../endpoints.ts';
-import { nullIfUnavailable, wrongAnswer } from '../read/read.ts';
+import { fetchBlob } from '../entry.ts';
+import { nullIfUnavailable } from '../read/read.ts';
 import { readerOf } from '../read/version.ts';
 import type { RunStart } from '../read/version-reader.ts';
 
@@ -87,26 +86,6 @@ export async function fetchInput(run: RecordedRun, rerun: TransitionRerun): Prom
   const bytes = await ask.batch(run.table, run.record.number).catch(nullIfUnavailable);
   if (bytes !== null && isNamed(bytes)) return bytes;
   return fetchBlob(rerun, 'batch', named.cid, named.bytes);
-}
-
-/** Downloads a blob, which the HTTP client checks against its content id. */
-export async function fetchBlob(
-  { node, signal }: Pick<TransitionRerun, 'node' | 'signal'>,
-  what: string,
-  cid: Uint8Array,
-  bytesMax: number,
-): Promise<Uint8Array> {
-  const download = async (one: Client): Promise<Uint8Array> => {
-    const bytes = await wholeWithin(one.getBlob(cid as Cid, { signal }), bytesMax);
-    if (bytes === null) throw wrongAnswer(`a ${what} that is too long`);
-    return bytes;
-  };
-  try {
-    return await askAnyNode(node, download, { signal });
-  } catch (cause) {
-    if (!(cause instanceof ApiError && cause.code === 'API_BLOB_UNKNOWN')) throw cause;
-    throw new TableError('TABLE_NOT_RUN', `the node does not have its ${what}`, {}, { cause });
-  }
 }
 
 export type LocalTableRun<End> = {

@@ -14,8 +14,7 @@ import { abortable } from '../../../base/async.ts';
 import { isFailure, type MessageOutcomes, provedOutcomes } from '../read/outcomes.ts';
 import { latestHead, provedReceipt, type TableRefusal } from '../read/read.ts';
 import { type SearchPacer, type TableSession, withSignal } from '../session.ts';
-import { groupOfBatches, type LocalGroup, localRerun, runGroupLocally } from './local-group.ts';
-import { fetchInput } from './reexecute.ts';
+import type { LocalGroup } from './local-group.ts';
 import { searchTimeout } from './search-timeout.ts';
 
 /** The failed messages of one order that get a source line, and as many refused ones. */
@@ -76,6 +75,9 @@ async function findSources(
   { table, receipt, failed, refused }: SourceSearch,
   found: Map<number, string>,
 ): Promise<void> {
+  // Loaded on demand, because a write that succeeds runs no program on this computer.
+  const { groupOfBatches, localRerun, runGroupLocally } = await import('./local-group.ts');
+  const { fetchInput } = await import('./reexecute.ts');
   const proved = provedReceipt(session, table, receipt);
   const [given, head] = await Promise.all([
     provedOutcomes(session, table, proved),

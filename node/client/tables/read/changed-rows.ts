@@ -3,7 +3,7 @@ import { parseJson } from '../../../../protocol/json.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { isConversion } from '../../../../protocol/table/encoding/change.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
-import { fetchBlob } from '../local/reexecute.ts';
+import { fetchBlob } from '../entry.ts';
 import type { TableSession } from '../session.ts';
 import { nullIfUnavailable } from './read.ts';
 import { readerOf } from './version.ts';

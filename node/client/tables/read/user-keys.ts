@@ -39,7 +39,7 @@ async function outlineOfTable(
   table: Uint8Array,
 ): Promise<KeyedNames | null | undefined> {
   const [{ openLatest }, { knownOutline }] = await Promise.all([
-    import('../../typed/network.ts'),
+    import('../../typed/open-version.ts'),
     import('../../typed/outline.ts'),
   ]);
   try {

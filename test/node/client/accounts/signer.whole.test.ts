@@ -15,7 +15,7 @@ import {
   transact,
 } from '../../../../node/client/index.ts';
 import { hex, utf8 } from '../../../../protocol/bytes.ts';
-import { hasSeed } from '../../../../protocol/crypto/signature.ts';
+import { seedOf } from '../../../../protocol/crypto/signature.ts';
 import { networkId } from '../../../../protocol/ledger/genesis.ts';
 import items from '../../../support/definition/items.ts';
 import { buildItems } from '../../../support/definition/model.ts';
@@ -113,6 +113,7 @@ test('only a seed can seal a context', async () => {
 });
 
 test('only the unchanged keys of a seed skip the check', () => {
+  const hasSeed = (keys: AccountKeys): boolean => seedOf(keys) !== undefined;
   expect([own, { ...own }, nativeKeys(new Uint8Array(32))].map(hasSeed)).not.toContain(false);
   const mixed = { ...own, publicKey: devAccount(2).publicKey };
   expect([mixed, remote].map(hasSeed)).not.toContain(true);
