@@ -22,3 +22,6 @@ export type StoreRetryPolicy = {
   readonly attempts: number;
   readonly pauseMs: number;
 };
+
+/** Tolerates about 10 s of refused requests, or a minute of silence. */
+export const defaultRetryPolicy: StoreRetryPolicy = { idleMs: 15_000, attempts: 7, pauseMs: 200 };

@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 import { bareDigits } from '../base/saved-text.ts';
 import type { StoreAccess } from './access.ts';
+import { defaultRetryPolicy } from './access.ts';
 import { fileKeys } from './credentials.ts';
 import { StoreError } from './error.ts';
 import {
@@ -15,7 +16,7 @@ import {
   type ObjectName,
   placeableName,
 } from './names.ts';
-import { defaultRetryPolicy, type StoreTarget } from './requests.ts';
+import type { StoreTarget } from './requests.ts';
 
 export type { StoreAccess };
 

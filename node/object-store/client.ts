@@ -2,18 +2,13 @@
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import type { StoreRetryPolicy } from './access.ts';
+import { defaultRetryPolicy } from './access.ts';
 import { prefixAddress, type StoreAccess } from './allowed.ts';
 import type { StoreEnvironment } from './credentials.ts';
 import { EmptyPrefixError, isInaccessible, StoreError } from './error.ts';
 import { listKeys, listPage, pageBytesMax } from './listing.ts';
 import { defaultRegion, escaped, isEndpoint, isRegion, nameOf } from './names.ts';
-import {
-  answerText,
-  defaultRetryPolicy,
-  exchange,
-  readRange,
-  type StoreTarget,
-} from './requests.ts';
+import { answerText, exchange, readRange, type StoreTarget } from './requests.ts';
 import { userSettings } from './user-settings.ts';
 
 export { StoreError } from './error.ts';

@@ -6,13 +6,11 @@ import { AwsV4Signer } from 'aws4fetch';
 import { backoffMs, jitter, retry, wait, wholeWithin } from '../base/async.ts';
 import { systemCode } from '../base/system-error.ts';
 import { spanText } from '../base/text.ts';
-import type { StoreAccess, StoreRetryPolicy } from './access.ts';
+import type { StoreAccess } from './access.ts';
 import type { StoreEnvironment } from './credentials.ts';
 import { StoreError, shownUrl } from './error.ts';
 import { proxyPool } from './proxy.ts';
 
-/** Tolerates about 10 s of refused requests, or a minute of silence. */
-export const defaultRetryPolicy: StoreRetryPolicy = { idleMs: 15_000, attempts: 7, pauseMs: 200 };
 /** Maximum consecutive attempts that time out. This limit is lower because each one takes long. */
 const silenceCountMax = 4;
 /** The longest `Retry-After` that is waited for. A longer one ends the request at once. */

@@ -3,10 +3,11 @@
  *
  * AWS's default chain is not used, because it ends by asking the instance metadata address.
  */
+
+import { defaultRetryPolicy } from './access.ts';
 import type { KeySource, StoreEnvironment, StoreKeys } from './credentials.ts';
 import { StoreError } from './error.ts';
 import { proxyPool } from './proxy.ts';
-import { defaultRetryPolicy } from './requests.ts';
 
 export type KeyRequest = {
   readonly profile: string;

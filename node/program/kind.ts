@@ -1,6 +1,6 @@
 /** Distinguishes job, machine and table programs, so that a program is not run as the wrong kind. */
 import { readModule } from '../../protocol/wasm/sections.ts';
-import { exportsTransact } from '../sandbox/executor/program.ts';
+import { exportsTransact } from '../sandbox/executor/exports.ts';
 import { definitionSection, isDefinitionProgram } from './definition-mark.ts';
 import { ClientError } from './error.ts';
 import { sectionText, withSection } from './output.ts';

@@ -11,7 +11,7 @@ import { plainText, shellWord } from '../../base/text.ts';
 import { checkRows } from '../../client/tables/admin/check-rows.ts';
 import type { NewTable, TableSettings } from '../../client/tables/tables.ts';
 import { howMany, versionText } from '../../client/tables/text.ts';
-import { exportsTransact } from '../../sandbox/executor/program.ts';
+import { exportsTransact } from '../../sandbox/executor/exports.ts';
 import type { TableRow } from '../../verifier/tables/batch.ts';
 import { rowsIn } from '../../verifier/tables/rows-file.ts';
 import { accountKey, keyForms, priceLimit } from '../account/keys.ts';

@@ -27,15 +27,9 @@ import { type RowStatement, statementOfProof } from '../tables/read/statements.t
 import { rowByUserKey, unambiguousRange } from '../tables/read/user-keys.ts';
 import type { ReadSession } from '../tables/session.ts';
 import { type TrustOption, trustedGenesis, trustOf } from '../trust-option.ts';
+import { type SigningBasis, signWithLifetime } from './lifetime.ts';
 import { awaitOutcome, type OutcomeOptions, type RequestOutcome } from './outcome.ts';
-import { parseRequest } from './parse.ts';
-import {
-  type RequestScope,
-  type RequestSigner,
-  requestLifetimeMsMax,
-  type SignedRequest,
-  signRequest,
-} from './request.ts';
+import type { RequestSigner, SignedRequest } from './request.ts';
 
 /** The options of {@link openRequests}. */
 export type RequestsOptions = {
@@ -77,30 +71,6 @@ export type RequestTable = {
   /** A file that shows one row, such as a request's marker, and nothing about its neighbors. */
   readonly statement: <Value = unknown>(key: string) => Promise<Freshness & RowStatement<Value>>;
 };
-
-/** Long enough for a prompt and a busy back end, and short enough to wait for a proof of expiry. */
-const lifetimeMsDefault = 5 * 60_000;
-
-type SigningBasis = { readonly scope: RequestScope; readonly timeMs: number };
-type TimedContent = {
-  readonly key: string;
-  readonly body: unknown;
-  readonly lifetimeMs: number | undefined;
-};
-
-/** @param current - Reads the table and the chain's time with a proof. */
-export async function signWithLifetime(
-  signer: RequestSigner,
-  { key, body, lifetimeMs = lifetimeMsDefault }: TimedContent,
-  current: () => Promise<SigningBasis>,
-): Promise<SignedRequest> {
-  if (!Number.isInteger(lifetimeMs) || lifetimeMs < 1 || lifetimeMs > requestLifetimeMsMax)
-    throw new TableError('USAGE', `lifetimeMs must be from 1 to ${requestLifetimeMsMax}`);
-  const { scope, timeMs } = await current();
-  const deadlineMs = timeMs + lifetimeMs;
-  // The body may fit into a message while the whole request does not.
-  return parseRequest(await signRequest(signer, scope, { key, body, deadlineMs }));
-}
 
 /**
  * Opens a table for a user who signs requests, and reads rows with proofs.

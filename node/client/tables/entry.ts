@@ -1,18 +1,16 @@
 /** Decides whether a table accepts a write, which export of its program gets it, and whether a table can have a program. */
 
 import { hex } from '../../../protocol/bytes.ts';
-import { unlessThrown } from '../../../protocol/errors.ts';
 import { mayWrite } from '../../../protocol/ledger/tables/lifecycle.ts';
 import type { TableHead, TransitionRequest } from '../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { transactExport } from '../../../protocol/wasm/abi.ts';
-import { ProgramError } from '../../../protocol/wasm/error.ts';
-import { readModule } from '../../../protocol/wasm/sections.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { abortable, wholeWithin } from '../../base/async.ts';
 import { remembered } from '../../base/cache/memo.ts';
+import { exportedNames, exportsTransact } from '../../sandbox/executor/exports.ts';
 import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
 import { askAnyNode } from '../http/any-node.ts';
@@ -28,10 +26,9 @@ export const tableEntries: readonly TableEntry[] = ['transact', 'step'];
 
 /** A program without `transact` is taken to have a step, as the ledger does. */
 export function knownProgram(bytes: Uint8Array): KnownProgram {
-  const exported = unlessThrown(ProgramError, () => readModule(bytes))?.exports ?? [];
-  const has = (wanted: string): boolean => exported.some(({ name }) => name === wanted);
-  if (!has(transactExport.name)) return { bytes, entries: ['step'] };
-  return { bytes, entries: has('anw_render') ? tableEntries : ['transact'] };
+  const names = exportedNames(bytes);
+  if (!names.includes(transactExport.name)) return { bytes, entries: ['step'] };
+  return { bytes, entries: names.includes('anw_render') ? tableEntries : ['transact'] };
 }
 
 /** Downloads a blob, which the HTTP client checks against its content id. */
@@ -167,7 +164,7 @@ export function checkInstallable(
   status: Pick<Status, 'rules'>,
   head?: TableHead,
 ): void {
-  if (!program || !knownProgram(program).entries.includes('transact')) return;
+  if (!program || !exportsTransact(program)) return;
   if (!hasLargeOrders(session, status))
     throw new TableError(
       'TABLE_TRANSACT_UNSUPPORTED',

@@ -1,6 +1,6 @@
 /** A program as a child process runs it: map, combine, fold, render, transact, count, check. */
+
 import { assert, mark } from '../../../protocol/assert.ts';
-import { unlessThrown } from '../../../protocol/errors.ts';
 import { type Folded, type FoldFuel, foldValues } from '../../../protocol/execution/evaluate.ts';
 import {
   itemBytesMax,
@@ -12,10 +12,10 @@ import {
 import type { ImportReader } from '../../../protocol/table/transact/message.ts';
 import { type ProgramExports, transactExport } from '../../../protocol/wasm/abi.ts';
 import { type Admission, admitProgram } from '../../../protocol/wasm/admit.ts';
-import { ProgramError, type ProgramErrorDetail } from '../../../protocol/wasm/error.ts';
-import { readModule } from '../../../protocol/wasm/sections.ts';
+import type { ProgramErrorDetail } from '../../../protocol/wasm/error.ts';
 import type { CheckQuestion, MessageNote } from '../../base/interfaces.ts';
 import { engine, type Module, validateModule } from './engine.ts';
+import { exportsTransact } from './exports.ts';
 import {
   type Argument,
   type Callable,
@@ -327,12 +327,6 @@ export function judgeProgram(bytes: Uint8Array, rewriter = rewriterVersion): Pro
 
 /** The rejections by rewriter 1 that may not apply under rewriter 2. */
 const widened = /^PROGRAM_(TOO_LARGE|LIMIT|UNKNOWN_EXPORT)$/;
-
-/** Whether a program has the export for which only rewriter 3 can admit it. */
-export function exportsTransact(bytes: Uint8Array): boolean {
-  const outline = unlessThrown(ProgramError, () => readModule(bytes));
-  return outline?.exports.some(({ name }) => name === transactExport.name) ?? false;
-}
 
 /** The verdict of rewriter 1, or else that of a later one with the reason why rewriter 1 rejected it. */
 export function judgeForAny(

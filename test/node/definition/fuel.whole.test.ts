@@ -5,7 +5,7 @@
 import { describe, expect, test } from 'vitest';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { transactionFuel } from '../../../node/base/defaults.ts';
-import { signWithLifetime } from '../../../node/client/requests/requests.ts';
+import { signWithLifetime } from '../../../node/client/requests/lifetime.ts';
 import { fuelForTransactions } from '../../../node/client/tables/calls/size.ts';
 import { eventKey } from '../../../node/definition/keys.ts';
 import { transactLimits } from '../../../protocol/table/transact/message.ts';
