@@ -120,10 +120,8 @@ export type { ApplyProgress, BatchTicket } from './tables/batches/follow.ts';
 export type { TransitionOptions } from './tables/batches/request.ts';
 export type { AppliedBatch, AppliedPiece } from './tables/batches/result.ts';
 export type { TicketKeeper } from './tables/batches/tickets.ts';
-export type { TableWriter, WriteOutcome, WriterSendOptions } from './tables/calls/message.ts';
 export type { DryRunOptions, DryRunResult } from './tables/local/dry-run.ts';
 export type { WriteDeadline } from './tables/order/deadline.ts';
-export type { WriteError } from './tables/order/outcome.ts';
 export {
   committedField,
   createGroupKey,
@@ -149,6 +147,12 @@ export {
   type TableSettings,
   type TablesOptions,
 } from './tables/tables.ts';
+export type {
+  TableWriter,
+  WriteError,
+  WriteOutcome,
+  WriterSendOptions,
+} from './tables/writer-types.ts';
 export type { BulkCallOptions } from './typed/access.ts';
 export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';

@@ -56,4 +56,6 @@ export const budgets = {
   },
   /** The orders in which a new writer sends 6,000 transfers. */
   writerOrders: 25,
+  /** The different requests of one `table call` without a trust file or a cached program. */
+  callRequests: { transaction: 9, query: 6 },
 } as const;

@@ -9,9 +9,9 @@ import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { RequestScope, SignedRequest } from '../requests/request.ts';
 import type { TransitionOptions } from '../tables/batches/request.ts';
 import type { AppliedBatch } from '../tables/batches/result.ts';
-import type { WriteOutcome, WriterSendOptions } from '../tables/calls/message.ts';
 import type { WriteDeadline } from '../tables/order/deadline.ts';
 import type { TrieOpener } from '../tables/read/version-reader.ts';
+import type { WriteOutcome, WriterSendOptions } from '../tables/writer-types.ts';
 
 /** How recent the version of a read must be. */
 export type RecencyOptions = {

@@ -1,9 +1,9 @@
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import { checkTerms } from '../tables/batches/request.ts';
-import type { WriterSendOptions } from '../tables/calls/message.ts';
 import { type CallWriterOptions, openCalls } from '../tables/calls/network.ts';
 import { proveOutcome } from '../tables/read/outcome-proof.ts';
 import type { TableSession } from '../tables/session.ts';
+import type { WriterSendOptions } from '../tables/writer-types.ts';
 
 export function provableCalls(
   session: TableSession,

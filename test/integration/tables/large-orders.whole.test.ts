@@ -10,13 +10,13 @@ import { openProject } from '../../../node/authoring/project.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openWriter, writerDeps } from '../../../node/client/tables/batches/step-writer.ts';
-import type { TableWriter } from '../../../node/client/tables/calls/message.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import {
   openSession,
   type TableAccount,
   tableAccountOf,
 } from '../../../node/client/tables/tables.ts';
+import type { TableWriter } from '../../../node/client/tables/writer-types.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';

@@ -13,6 +13,7 @@ import { messageFuelMax, roundCountMax } from '../../../../protocol/table/encodi
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { wrongAnswer } from '../../../verifier/tables/error.ts';
+import type { TransactionOutcome } from '../../accounts/transaction.ts';
 import { nullIfFailed } from '../../http/error.ts';
 import { transactionTerms } from '../calls/network.ts';
 import type { PackOptions } from '../calls/queue.ts';
@@ -21,7 +22,7 @@ import { entryFor } from '../entry.ts';
 import { keepsOrderSmall } from '../legacy/paged-writes.ts';
 import { hasLargeOrders, UnfitOrder } from '../order/basis.ts';
 import { adviseOfExpiry, orderBudget } from '../order/budget.ts';
-import { type OrderPayment, type OrderRequest, type OrderTerms, sendOrder } from '../order/send.ts';
+import { type OrderRequest, type OrderTerms, sendOrder } from '../order/send.ts';
 import { failureCodeOf, isOfTransactions } from '../read/outcomes.ts';
 import type { AuditedOrder } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
@@ -117,6 +118,8 @@ export async function sendBatchOrder(
   if (!fitsOrder(batch, false) && !(await takesLargeOrders(session, table))) return null;
   const isPlainBatch = sharedTag === undefined && attempt.caller === 'direct';
   let mayBeLarge = false;
+  let latestMs = 0;
+  let bidding: Bidding | null = null;
   const result = await sendOrder(session, {
     ...request,
     ...request.pack,
@@ -129,7 +132,13 @@ export async function sendBatchOrder(
         hasLargeOrders(session, basis.status) && !keepsOrderSmall(basis.head, isPlainBatch);
       return termsOf(session, request, attempt, basis, mayBeLarge);
     },
-    keep: (ticket) => fate.beforeSend(ticket.tag, () => request.keep(ticket)),
+    keep: async (ticket) => {
+      await fate.beforeSend(ticket.tag, () => request.keep(ticket));
+      latestMs = Math.max(latestMs, ticket.latestMs);
+    },
+    onBidden: (bids, outcome) => {
+      bidding = { bids, outcome };
+    },
   });
   if (result.kind !== 'applied' && result.value === undefined) {
     if (result.kind === 'no-effect') fate.ruleOutAttempt();
@@ -137,13 +146,12 @@ export async function sendBatchOrder(
     if (result.kind === 'no-effect') return null;
     throw wrongAnswer('a state without such orders, after it took one');
   }
-  const { proved, payment, latestMs } = result.value!;
+  const proved = result.value!;
   // A writer reports no cost, so it does not ask for the price.
-  const paid = await paidBid(
-    session,
-    attempt.caller === 'writer' ? null : payment,
-    sharedTag !== undefined,
-  );
+  const paid =
+    attempt.caller === 'writer'
+      ? { price: null, isRepeated: false }
+      : await paidBid(session, bidding, sharedTag !== undefined);
   const sent = { proved, latestMs, mayBeLarge, ...paid };
   adviseOfExpiry(session, sent);
   return sent;
@@ -175,16 +183,23 @@ async function termsOf(
   return { ...size, budget, rounds, expected, program: basis.head.program! };
 }
 
+/** `outcome` is null if the receipt has ended the bidding. */
+type Bidding = { readonly bids: ReadonlySet<string>; readonly outcome: TransactionOutcome | null };
+
 /** Asks the node which of this call's bids it has ordered, and at what price, unless it has said so. */
 async function paidBid(
   { node, signal }: TableSession,
-  payment: OrderPayment,
+  bidding: Bidding | null,
   isTagShared: boolean,
 ): Promise<Pick<SentOrder, 'price' | 'isRepeated'>> {
-  if (payment === 'tag-used') return { price: null, isRepeated: isTagShared };
-  if (payment === null || typeof payment === 'bigint') return { price: payment, isRepeated: false };
+  // The order has a receipt although this call's transaction was refused or has failed.
+  if (bidding === null || bidding.outcome?.state === 'gone')
+    return { price: null, isRepeated: isTagShared };
+  const { outcome } = bidding;
+  if (outcome !== null)
+    return { price: outcome.state === 'ordered' ? outcome.price : null, isRepeated: false };
   let isRepeated = false;
-  for (const id of payment) {
+  for (const id of bidding.bids) {
     const view = await node.transaction(id, { signal }).catch(nullIfFailed(signal));
     if (view?.state === 'ordered')
       return { price: view.price ? BigInt(view.price) : null, isRepeated: false };

@@ -16,11 +16,11 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { semaphore, sharedSignal } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import type { AppliedPack, TableWriter } from '../calls/message.ts';
+import type { AppliedPack } from '../calls/message.ts';
 import { callDeps } from '../calls/network.ts';
 import {
   CallPacker,
-  type OrderFuel,
+  type FueledPack,
   type PackLimits,
   type Recovery,
   type WriterPack,
@@ -33,6 +33,7 @@ import { checkDeadline } from '../order/deadline.ts';
 import { resendCountMax, tableWideCodes, tooLargeCodes } from '../order/retry.ts';
 import type { MessageOutcomes } from '../read/outcomes.ts';
 import type { TableSession } from '../session.ts';
+import type { TableWriter } from '../writer-types.ts';
 import { applyPack } from './apply.ts';
 import { failureRate, inParts, isolatingParts } from './culprits.ts';
 import { assumedFanOut, isLikelySmall } from './order.ts';
@@ -149,49 +150,47 @@ class StepPacker extends CallPacker {
     return { proven: Math.min(proven, countMax), target: Math.min(target, countMax), bytes };
   }
 
-  override fuelOf(pack: StepPack, byteCount: number): OrderFuel {
-    if (!this.deps.isLarge()) return { fuelMax: undefined, isLean: false };
+  override withFuel(pack: StepPack, byteCount: number): FueledPack {
     const { length } = pack.messages;
     const fuel = this.#fuel(pack);
+    const small = {
+      ...super.withFuel(pack, byteCount),
+      fuelMax: undefined,
+      usedFuel: length * fuel,
+    };
+    if (!this.deps.isLarge()) return { ...small, isLean: false };
     if (pack.fuelMin === undefined && isLikelySmall(byteCount, length, fuel, this.#fanOut))
-      return { ...super.fuelOf(pack, byteCount), fuelMax: undefined };
-    return { fuelMax: declaredFuel(length, fuel), isLean: false };
+      return small;
+    return { ...small, fuelMax: declaredFuel(length, fuel), isLean: false };
   }
 
   #fuel({ fuelMin = 0 }: StepPack): number {
     return Math.max(fuelMin, this.estimate.fuel);
   }
 
-  override succeeded(pack: StepPack, applied: AppliedPack, usedFuel: number | null): void {
-    const { length } = pack.messages;
-    const used = usedFuel ?? length * this.#fuel(pack);
-    if (this.#fanOuts.push(applied.messages / length) > rememberedCount) this.#fanOuts.shift();
+  override succeeded({ messages: { length }, usedFuel }: FueledPack, allCount: number): void {
+    if (this.#fanOuts.push(allCount / length) > rememberedCount) this.#fanOuts.shift();
     (this.deps.isLarge() ? this.counts : this.#smallCounts).succeeded(length);
-    this.estimate.measured(length, used);
+    this.estimate.measured(length, usedFuel);
     this.#failures.ended(length, false);
   }
 
   /** `applyPack` has already sent the pack again after an outage, or to a new program. */
-  override failed(
-    pack: StepPack,
-    error: TableError,
-    order: OrderFuel,
-    usedFuel: number | null,
-  ): Recovery {
-    const { messages, fuelMin } = pack;
+  override failed(pack: StepPack & FueledPack, error: TableError): Recovery {
+    const { messages, fuelMin, fuelMax, usedFuel } = pack;
     const { length: count } = messages;
     if (error.detail.entry === 'transact')
-      return super.failed({ messages, resendCount: resendCountMax }, error, order, usedFuel);
+      return super.failed({ ...pack, resendCount: resendCountMax }, error);
     if (count === 1 || tableWideCodes.test(error.code)) return null;
     const isLarge = this.deps.isLarge();
     const fuel = this.#fuel(pack);
     // A step that loops and a lack of fuel look alike: both use up what the order has declared.
-    const hasUsedAll = 2 * (usedFuel ?? count * fuel) >= (order.fuelMax ?? orderFuelMax);
+    const hasUsedAll = 2 * usedFuel >= (fuelMax ?? orderFuelMax);
     const lacksFuel = isLarge && error.code === notSmallCode && hasUsedAll;
     const stepPacks = (parts: readonly WriterPack['messages'][], least?: number): StepPack[] =>
       parts.map((part) => ({ messages: part, fuelMin: least }));
     if (tooLargeCodes.includes(error.code) && !lacksFuel) {
-      if (isLarge && order.fuelMax === undefined) return stepPacks([messages], fuel);
+      if (isLarge && fuelMax === undefined) return stepPacks([messages], fuel);
       (isLarge ? this.counts : this.#smallCounts).exceeded(count);
       return 'requeue';
     }

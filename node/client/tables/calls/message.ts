@@ -1,7 +1,6 @@
 /** One message of a writer as its caller sees it: the checks before it is queued, its deadline and its outcome. */
-import type { SignedOutcome } from '../../../../protocol/receipt/table/signed-outcome.ts';
+
 import { bytesOfLines } from '../../../../protocol/table/row.ts';
-import type { FailureCause } from '../../../../protocol/table/transact/message.ts';
 import { wait } from '../../../base/async.ts';
 import { checkedLine, type TableMessage } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
@@ -9,56 +8,12 @@ import { checkCall } from '../options.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from '../order/deadline.ts';
 import { writeError } from '../order/outcome.ts';
 import { isFailure, type MessageOutcomes } from '../read/outcomes.ts';
+import type { WriteOutcome, WriterSendOptions } from '../writer-types.ts';
 import { hintByte } from './hints.ts';
 import type { TimedMessage } from './overload.ts';
 
 /** How often, and after how many milliseconds, missing refusals and replies are requested again. */
 const outcomeRetries = { count: 10, ms: 1_000 };
-
-/** The options of one message of a writer. */
-export type WriterSendOptions = WriteDeadline & {
-  /**
-   * What this transaction has in common with others, such as a warehouse. Transactions with equal hints run in
-   * the same part of their group. A hint never changes a result, and is not sent before rules 7.
-   */
-  readonly hint?: string | number | null | undefined;
-};
-
-/** Sends the messages of any number of concurrent callers to one table. */
-export type TableWriter = {
-  /**
-   * Rejects with a {@link WriteError}. Messages of concurrent calls are applied in any order.
-   * @param options - Default: those of the writer.
-   */
-  readonly send: (
-    message: Pick<TableMessage, 'key' | 'message'>,
-    options?: WriterSendOptions,
-  ) => Promise<WriteOutcome>;
-  /** Resolves when few messages are queued. Await it before each `send` that you do not await. */
-  readonly ready: () => Promise<void>;
-  /** Refuses further messages, and resolves when all earlier ones have their outcome. */
-  readonly close: () => Promise<void>;
-};
-
-/** The verified outcome of one message. */
-export type WriteOutcome = {
-  /** The version of the table that its order is part of. */
-  readonly version: number;
-  /** The message's line in its order, from 1. */
-  readonly line: number;
-  /** What a transaction has returned. Null for a step, and for a message without effect. */
-  readonly reply: unknown;
-  /** Why the message had no effect. Null only if it was applied. */
-  readonly refusal: string | null;
-  /** Whether the program refused the message, or how a transaction failed. Null if it was applied. */
-  readonly cause: FailureCause | null;
-  /** Set for a signed request, which can be refused although `refusal` is null. */
-  readonly request?: SignedOutcome;
-  /** Where a transaction failed, if a run on this computer has shown it. Null after `refuse`. */
-  readonly source: string | null;
-  /** A file for `anwansi verify`. It covers the whole order, but has only a hash of the messages. */
-  readonly receipt: Uint8Array;
-};
 
 export type QueuedMessage = TimedMessage & {
   readonly line: Uint8Array;

@@ -1,8 +1,10 @@
 /** Opens a writer of transactions for a table on a network, and makes each of its packs an order. */
+
 import { hex } from '../../../../protocol/bytes.ts';
 import { roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { transactionFuel } from '../../../base/defaults.ts';
+import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkAccepted, checkFitsOneOrder, entryFor } from '../entry.ts';
 import { withSources } from '../local/sources.ts';
@@ -10,12 +12,14 @@ import { waitsForDownSeat } from '../order/basis.ts';
 import { adviseOfExpiry, orderBudget } from '../order/budget.ts';
 import { explainTimeout } from '../order/deadline.ts';
 import { followOrder, isOrderQueued } from '../order/follow.ts';
+import type { WriteResult } from '../order/outcome.ts';
 import { type OrderTerms, sendOrder } from '../order/send.ts';
 import type { OrderTicket } from '../order/ticket.ts';
 import { failureCodeOf, fetchOutcomes, namesBatch, outcomesOf } from '../read/outcomes.ts';
 import type { AuditedOrder } from '../read/read.ts';
 import { type OrderBasis, type TableSession, withSignal } from '../session.ts';
-import type { TableWriter } from './message.ts';
+import type { TableWriter } from '../writer-types.ts';
+import type { AppliedPack } from './message.ts';
 import { CallPacker } from './packer.ts';
 import { type PackOptions, WriteQueue, type WriterDeps } from './queue.ts';
 import { fuelForTransactions, leanFuel } from './size.ts';
@@ -43,58 +47,59 @@ export function openCalls(
 }
 
 export function callDeps(
-  shared: TableSession,
+  session: TableSession,
   table: Uint8Array,
   options: CallWriterOptions,
 ): WriterDeps {
-  const isProgramPinned = options.program !== undefined;
-  const send: WriterDeps['send'] = async (bytes, count, pack) => {
-    const session = pack.signal ? withSignal(shared, pack.signal) : shared;
-    const batch = { bytes, count, lineOf: (line: number) => line };
-    const termsFor = async (basis: OrderBasis): Promise<OrderTerms> => {
-      checkAccepted(session, basis.head, options);
-      checkFitsOneOrder(batch);
-      await entryFor(session, basis.head, { batch, entry: 'transact' });
-      const size = { lines: bytes, ...transactionTerms(basis, count, options.fuel, pack) };
-      const budget = orderBudget(session, basis, size, pack);
-      return {
-        ...size,
-        budget,
-        program: basis.head.program!,
-        rounds: roundCountMax,
-        expected: null,
-      };
-    };
-    try {
-      let proved = await appliedEarlier(session, await options.ticket?.get(), bytes);
-      if (proved === null) {
-        const request = { ...pack, table, termsFor, isProgramPinned, keep: options.ticket?.set };
-        const result = await sendOrder(session, { ...request, caller: 'writer' });
-        if (result.value) adviseOfExpiry(session, result.value);
-        if (result.kind !== 'applied')
-          return { kind: result.kind, error: await explainTimeout(session.node, result.error) };
-        proved = result.value.proved;
-      }
-      const { record, receipt } = proved;
-      const outcomes = await fetchOutcomes(session, table, proved);
-      return {
-        kind: 'applied',
-        value: { ...record, ...outcomes, version: record.version + 1, receipt },
-      };
-    } catch (error) {
-      return { kind: 'unknown', error: await explainTimeout(session.node, error) };
-    }
-  };
   return {
-    send,
-    isProgramPinned,
-    signal: shared.signal,
-    isSeatDown: () => waitsForDownSeat(shared.orderBases.get(hex(table))?.status),
-    isQueued: (tag) => isOrderQueued(shared, table, tag),
-    outcomesOf: (applied) => outcomesOf(shared, table, applied),
-    withSources: (applied) => withSources(shared, table, applied),
-    explain: (reason) => explainTimeout(shared.node, reason),
+    send: async (bytes, count, pack) => {
+      const own = pack.signal ? withSignal(session, pack.signal) : session;
+      const batch = { bytes, count, lineOf: (line: number) => line };
+      const result = await sendCalls(own, table, batch, { ...options, ...pack }).catch(
+        (error: unknown) => ({ kind: 'unknown', error }) as const,
+      );
+      if (result.kind === 'applied') return result;
+      return { kind: result.kind, error: await explainTimeout(session.node, result.error) };
+    },
+    isProgramPinned: options.program !== undefined,
+    signal: session.signal,
+    isSeatDown: () => waitsForDownSeat(session.orderBases.get(hex(table))?.status),
+    isQueued: (tag) => isOrderQueued(session, table, tag),
+    outcomesOf: (applied) => outcomesOf(session, table, applied),
+    withSources: (applied) => withSources(session, table, applied),
+    explain: (reason) => explainTimeout(session.node, reason),
   };
+}
+
+/** If it rejects, the outcome is unknown. */
+async function sendCalls(
+  session: TableSession,
+  table: Uint8Array,
+  batch: TableBatch,
+  options: CallWriterOptions & PackOptions,
+): Promise<WriteResult<AppliedPack>> {
+  const { ticket, program, fuel } = options;
+  const termsFor = async (basis: OrderBasis): Promise<OrderTerms> => {
+    const { head } = basis;
+    checkAccepted(session, head, { program });
+    checkFitsOneOrder(batch);
+    await entryFor(session, head, { batch, entry: 'transact' });
+    const size = { lines: batch.bytes, ...transactionTerms(basis, batch.count, fuel, options) };
+    const budget = orderBudget(session, basis, size, options);
+    return { ...size, budget, program: head.program!, rounds: roundCountMax, expected: null };
+  };
+  let proved = await appliedEarlier(session, await ticket?.get(), batch);
+  if (proved === null) {
+    const retry = { caller: 'writer', isProgramPinned: program !== undefined } as const;
+    const request = { ...options, ...retry, table, termsFor, keep: ticket?.set };
+    const result = await sendOrder(session, request);
+    if (result.value) adviseOfExpiry(session, { proved: result.value });
+    if (result.kind !== 'applied') return result;
+    proved = result.value;
+  }
+  const { record, receipt } = proved;
+  const value = { ...record, version: record.version + 1, receipt };
+  return { kind: 'applied', value: { ...value, ...(await fetchOutcomes(session, table, proved)) } };
 }
 
 /** The fields of an order of transactions. Rules without hints would refuse them, and they change no result. */
@@ -116,10 +121,10 @@ export function transactionTerms(
 async function appliedEarlier(
   session: TableSession,
   ticket: OrderTicket | undefined,
-  bytes: Uint8Array,
+  batch: TableBatch,
 ): Promise<AuditedOrder | null> {
   const proved = ticket === undefined ? null : await followOrder(session, ticket);
-  if (proved !== null && !namesBatch(proved, { bytes }))
+  if (proved !== null && !namesBatch(proved, batch))
     throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket is that of another call');
   return proved !== null && failureCodeOf(proved) === null ? proved : null;
 }

@@ -23,69 +23,59 @@ const quickFactor = 2;
 /** `timeoutMs` is Infinity for a message without one. */
 export type TimedMessage = { readonly queuedMs: number; readonly timeoutMs: number };
 
-export type OverloadGuard = {
-  /** Whether a message must be refused, with about `queuedBytes` waiting behind it. */
-  readonly refuses: (message: TimedMessage, queuedBytes: number) => boolean;
-  /** Whether a message can be sent now, in an order that has `bytes` up to its end. */
-  readonly hasTime: (message: TimedMessage, bytes: number, isFirst: boolean) => boolean;
-  /** Notes that no message is waiting. */
-  readonly drained: () => void;
-  /** Notes an order. Call the result once, when the order has ended or its callers have left. */
-  readonly enter: (bytes: number) => (isApplied: boolean) => void;
-};
-
-export function overloadGuard(now: () => number): OverloadGuard {
+export class OverloadGuard {
   /** The longest timeout among recent refusals. A message with a longer one may still be in time. */
-  let refusedTimeoutMs = 0;
-  let sentBytes = 0;
-  let endedBytes = 0;
-  let shortestMs = Infinity;
+  refusedTimeoutMs = 0;
+  #sentBytes = 0;
+  #endedBytes = 0;
+  #shortestMs = Infinity;
   /** The rate at which orders ended while the latest one was under way. */
-  let bytesPerMs = Infinity;
-  let isQuick = true;
+  #bytesPerMs = Infinity;
+  #isQuick = true;
   /** Whether that rate is the table's limit, and not just the result of a stall or of few calls. */
-  let isSaturated = false;
-  return {
-    refuses: ({ queuedMs, timeoutMs }, queuedBytes) => {
-      const isQueueTooLong = isSaturated && queuedBytes / bytesPerMs > waitShare.usual * timeoutMs;
-      const isOverloaded = isQueueTooLong || timeoutMs <= refusedTimeoutMs;
-      const share = isOverloaded ? waitShare.overloaded : waitShare.usual;
-      const waitedMs = now() - queuedMs;
-      // If nothing is under way and nothing was refused, only this process has made the message wait.
-      const isIdle = !isOverloaded && sentBytes === endedBytes;
-      const expectedMs = Number.isFinite(shortestMs) ? shortestMs : 0;
-      if (isIdle && timeFactor * expectedMs <= timeoutMs - waitedMs && isQuick) return false;
-      const isLate = waitedMs > Math.max(waitMsMin, share * timeoutMs);
-      if (isLate) refusedTimeoutMs = Math.max(refusedTimeoutMs, timeoutMs);
-      return isLate;
-    },
-    hasTime: ({ queuedMs, timeoutMs }, bytes, isFirst) => {
-      if (isFirst && sentBytes === endedBytes) return true;
-      const unfinished = sentBytes - endedBytes + bytes;
-      const leftMs = Math.max(0, queuedMs + timeoutMs - now());
-      const expectedMs = unfinished / bytesPerMs;
-      // A table that answers quickly can run more than it has been given so far.
-      if (isQuick) return unfinished <= backlogBytesMin || expectedMs <= leftMs;
-      return timeFactor * expectedMs <= leftMs;
-    },
-    drained: () => {
-      refusedTimeoutMs = 0;
-    },
-    enter: (bytes) => {
-      sentBytes += bytes;
-      const then = { ms: now(), endedBytes };
-      return (isApplied) => {
-        endedBytes += bytes;
-        const ms = Math.max(1, now() - then.ms);
-        // An order with little beside it shows the present delay, which grows while a validator is down.
-        const wasAlone = sentBytes - then.endedBytes <= orderBytesMax;
-        if (isApplied) shortestMs = wasAlone ? ms : Math.min(shortestMs, ms);
-        const wasQuick = ms <= quickFactor * shortestMs;
-        if (wasQuick && !isApplied) return;
-        isQuick = wasQuick;
-        bytesPerMs = (endedBytes - then.endedBytes) / ms;
-        isSaturated = !wasQuick && endedBytes - then.endedBytes >= backlogBytesMin;
-      };
-    },
-  };
+  #isSaturated = false;
+
+  /** Whether a message must be refused, with about `queuedBytes` waiting behind it. */
+  refuses({ queuedMs, timeoutMs }: TimedMessage, queuedBytes: number, nowMs: number): boolean {
+    const queueMs = this.#isSaturated ? queuedBytes / this.#bytesPerMs : 0;
+    const isOverloaded =
+      queueMs > waitShare.usual * timeoutMs || timeoutMs <= this.refusedTimeoutMs;
+    const waitedMs = nowMs - queuedMs;
+    // If nothing is under way and nothing was refused, only this process has made the message wait.
+    const isIdle = !isOverloaded && this.#sentBytes === this.#endedBytes && this.#isQuick;
+    const expectedMs = Number.isFinite(this.#shortestMs) ? this.#shortestMs : 0;
+    if (isIdle && timeFactor * expectedMs <= timeoutMs - waitedMs) return false;
+    const share = isOverloaded ? waitShare.overloaded : waitShare.usual;
+    const isLate = waitedMs > Math.max(waitMsMin, share * timeoutMs);
+    if (isLate) this.refusedTimeoutMs = Math.max(this.refusedTimeoutMs, timeoutMs);
+    return isLate;
+  }
+
+  /** Whether a message with `leftMs` can be sent now, in an order that has `bytes` up to its end. */
+  hasTime(leftMs: number, bytes: number, isFirst: boolean): boolean {
+    if (isFirst && this.#sentBytes === this.#endedBytes) return true;
+    const unfinished = this.#sentBytes - this.#endedBytes + bytes;
+    const expectedMs = unfinished / this.#bytesPerMs;
+    // A table that answers quickly can run more than it has been given so far.
+    if (this.#isQuick) return unfinished <= backlogBytesMin || expectedMs <= leftMs;
+    return timeFactor * expectedMs <= leftMs;
+  }
+
+  /** Call the result once, when the order has ended or its callers have left. */
+  enter(bytes: number, now: () => number): (isApplied: boolean) => void {
+    this.#sentBytes += bytes;
+    const then = { ms: now(), endedBytes: this.#endedBytes };
+    return (isApplied) => {
+      this.#endedBytes += bytes;
+      const ms = Math.max(1, now() - then.ms);
+      // An order with little beside it shows the present delay, which grows while a validator is down.
+      const wasAlone = this.#sentBytes - then.endedBytes <= orderBytesMax;
+      if (isApplied) this.#shortestMs = wasAlone ? ms : Math.min(this.#shortestMs, ms);
+      const wasQuick = ms <= quickFactor * this.#shortestMs;
+      if (wasQuick && !isApplied) return;
+      this.#isQuick = wasQuick;
+      this.#bytesPerMs = (this.#endedBytes - then.endedBytes) / ms;
+      this.#isSaturated = !wasQuick && this.#endedBytes - then.endedBytes >= backlogBytesMin;
+    };
+  }
 }

@@ -3,7 +3,7 @@ import { unreachable } from '../../../../protocol/assert.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableError } from '../../../verifier/tables/error.ts';
 import { recoveryOf } from '../order/retry.ts';
-import type { AppliedPack, QueuedMessage } from './message.ts';
+import type { QueuedMessage } from './message.ts';
 import { CountSearch, declaredFuel, FuelEstimate, isLight } from './size.ts';
 
 /** Receipts show the fuel, so a much larger order than any before is likely to fit too. */
@@ -13,7 +13,12 @@ export type WriterPack = {
   readonly messages: readonly QueuedMessage[];
   readonly resendCount?: number;
 };
-export type OrderFuel = { readonly fuelMax: bigint | undefined; readonly isLean: boolean };
+/** `usedFuel` is an estimate, until a receipt shows it. That needs a network with a price. */
+export type FueledPack = WriterPack & {
+  fuelMax: bigint | undefined;
+  isLean: boolean;
+  usedFuel: number;
+};
 export type PackerDeps = {
   readonly isProgramPinned?: boolean;
   /** Whether a validator is down, and the rules let a group wait for it. */
@@ -46,31 +51,22 @@ export class CallPacker {
     return { proven, target, bytes: largeOrderLimits.bytes };
   }
 
-  fuelOf({ messages: { length } }: WriterPack, byteCount: number): OrderFuel {
+  withFuel(pack: WriterPack, byteCount: number): FueledPack {
+    const { length } = pack.messages;
     const { fuel } = this.estimate;
     // Declared fuel lengthens the deadline that a group with a stopped validator has to wait out.
-    const isLean = this.#mayBeLean && isLight(byteCount, length, fuel) && this.deps.isSeatDown?.();
-    return { fuelMax: declaredFuel(length, fuel), isLean: isLean === true };
+    const isWorthIt = isLight(byteCount, length, fuel) && this.deps.isSeatDown?.() === true;
+    const isLean = this.#mayBeLean && isWorthIt;
+    return { ...pack, fuelMax: declaredFuel(length, fuel), isLean, usedFuel: length * fuel };
   }
 
-  /** @param usedFuel - Null if the receipt does not show it, because the network has no price. */
-  succeeded(
-    { messages: { length } }: WriterPack,
-    _applied: AppliedPack,
-    usedFuel: number | null,
-  ): void {
-    this.counts.succeeded(length);
-    this.estimate.measured(length, usedFuel ?? length * this.estimate.fuel);
+  succeeded({ messages, usedFuel }: FueledPack, _allMessageCount: number): void {
+    this.counts.succeeded(messages.length);
+    this.estimate.measured(messages.length, usedFuel);
   }
 
   /** Only for an order whose receipt shows that it has failed. */
-  failed(
-    pack: WriterPack,
-    { code }: TableError,
-    { isLean }: OrderFuel,
-    _usedFuel: number | null,
-  ): Recovery {
-    const { messages, resendCount = 0 } = pack;
+  failed({ messages, isLean, resendCount = 0 }: FueledPack, { code }: TableError): Recovery {
     const { isProgramPinned = false } = this.deps;
     const count = messages.length;
     const recovery = recoveryOf({ code, count, isLean, resendCount, isProgramPinned });
@@ -79,15 +75,14 @@ export class CallPacker {
         return [{ messages, resendCount: resendCount + 1 }];
       case 'usual-fuel':
         this.#mayBeLean = false;
-        return [pack];
+        return [{ messages, resendCount }];
       case 'smaller-orders':
         this.counts.exceeded(count);
         return 'requeue';
       case 'halves':
-        return [
-          { messages: messages.slice(0, count / 2) },
-          { messages: messages.slice(count / 2) },
-        ];
+        return [messages.slice(0, count / 2), messages.slice(count / 2)].map((half) => ({
+          messages: half,
+        }));
       case 'give-up':
         return null;
       default:

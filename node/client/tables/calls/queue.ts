@@ -16,6 +16,7 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { hasReceipt, type WriteResult, writeError } from '../order/outcome.ts';
 import type { OrderHooks } from '../order/send.ts';
+import type { TableWriter } from '../writer-types.ts';
 import { hintsOfPack } from './hints.ts';
 import {
   type AppliedPack,
@@ -23,11 +24,10 @@ import {
   type QueuedMessage,
   queuedMessage,
   report,
-  type TableWriter,
 } from './message.ts';
-import { overloadGuard } from './overload.ts';
+import { OverloadGuard } from './overload.ts';
 import { AbandonedOrders, ByteWindow, backlogWindow, lineWindow } from './pace.ts';
-import type { CallPacker, OrderFuel, PackerDeps, WriterPack } from './packer.ts';
+import type { CallPacker, FueledPack, PackerDeps, WriterPack } from './packer.ts';
 
 export const writerOrderCountMax = 128;
 /** For orders that are not full. While a validator is down, a message that misses a group may lose a whole deadline. */
@@ -37,7 +37,7 @@ const placeCountMax = 720;
 /** A shorter order does not count in the line's window, which saves the requests that tell when it leaves. */
 const unpacedBytesMax = 1_024;
 
-export type PackOptions = OrderFuel &
+export type PackOptions = Pick<FueledPack, 'fuelMax' | 'isLean'> &
   OrderHooks & {
     readonly hints: Uint8Array;
     /** How many such orders share the account's tokens. */
@@ -68,7 +68,7 @@ export class WriteQueue implements TableWriter {
   readonly #now = (): number => this.#deps.now?.() ?? performance.now();
   readonly #line = new ByteWindow(lineWindow, this.#now);
   readonly #backlog = new ByteWindow(backlogWindow, this.#now);
-  readonly #overload = overloadGuard(this.#now);
+  readonly #overload = new OverloadGuard();
   readonly #abandoned = new AbandonedOrders();
   /** The tasks under way, in all and by kind, and the places that their orders take in the table's queue. */
   readonly #running = { all: 0, partial: 0, trial: 0, check: 0, places: 0 };
@@ -122,7 +122,7 @@ export class WriteQueue implements TableWriter {
     else for (let hasStarted = true; hasStarted; ) hasStarted = this.#startPack();
     const isDrained = this.#queue.length + this.#resends.length === 0;
     assert(isDrained || this.#running.all > 0, 'a waiting message has an order to wait for');
-    if (isDrained) this.#overload.drained();
+    if (isDrained) this.#overload.refusedTimeoutMs = 0;
     if (this.#isReady()) for (const wake of this.#waiting.ready.splice(0)) wake();
     if (this.#running.all === 0) for (const wake of this.#waiting.close.splice(0)) wake();
   }
@@ -145,7 +145,7 @@ export class WriteQueue implements TableWriter {
   /** Sends the next pack. Returns false if there is none, or if it has to wait. */
   #startPack(): boolean {
     const running = this.#running;
-    if (this.#nextMessage() === undefined && this.#resends.length === 0) return false;
+    if (this.#nextMessage(this.#now()) === undefined && this.#resends.length === 0) return false;
     const { proven, target, bytes } = this.#packer.limits();
     // Two orders fit into the line's window.
     const bytesMax = Math.min(bytes, Math.floor(this.#line.size / 2));
@@ -173,16 +173,17 @@ export class WriteQueue implements TableWriter {
   }
 
   /** The first message of the queue, after removing those that are no longer to be sent. */
-  #nextMessage(): QueuedMessage | undefined {
+  #nextMessage(nowMs: number): QueuedMessage | undefined {
     const queue = this.#queue;
-    while (queue.length > 0 && !this.#isWanted(queue.peekFront()!)) queue.shift();
+    while (queue.length > 0 && !this.#isWanted(queue.peekFront()!, nowMs)) queue.shift();
     return queue.peekFront();
   }
 
   /** A message that has waited for too long is refused here. */
-  #isWanted(message: QueuedMessage): boolean {
+  #isWanted(message: QueuedMessage, nowMs: number): boolean {
     if (message.isAbandoned) return false;
-    if (!this.#overload.refuses(message, this.#queue.length * message.line.length)) return true;
+    const queuedBytes = this.#queue.length * message.line.length;
+    if (!this.#overload.refuses(message, queuedBytes, nowMs)) return true;
     const reason = 'the table cannot run the write in time, so it was refused and had no effect';
     message.abandon(
       Object.assign(new TableError('TABLE_WRITE_TIMEOUT', reason), { overloaded: true }),
@@ -195,10 +196,13 @@ export class WriteQueue implements TableWriter {
     const messages: QueuedMessage[] = [];
     let bytes = 0;
     let hintBytes = 0;
+    const nowMs = this.#now();
     while (messages.length < countMax) {
-      const next = this.#nextMessage();
+      const next = this.#nextMessage(nowMs);
+      if (next === undefined) break;
       const isFirst = messages.length === 0;
-      if (!next || !this.#overload.hasTime(next, bytes + next.line.length, isFirst)) break;
+      const leftMs = Math.max(0, next.queuedMs + next.timeoutMs - nowMs);
+      if (!this.#overload.hasTime(leftMs, bytes + next.line.length, isFirst)) break;
       bytes += next.line.length;
       if (next.hint !== 0) hintBytes = messages.length + 1;
       if (bytes + hintBytes > bytesMax && !isFirst) break;
@@ -213,20 +217,20 @@ export class WriteQueue implements TableWriter {
 
   /** Gives each message of a pack its outcome or its error, or arranges for it to be sent again. */
   async #deliver(given: WriterPack): Promise<void> {
-    const messages = given.messages.filter((message) => this.#isWanted(message));
+    const nowMs = this.#now();
+    const messages = given.messages.filter((message) => this.#isWanted(message, nowMs));
     if (messages.length === 0) return;
-    const pack = { ...given, messages };
     const bytes = joinBytes(messages.map(({ line }) => line));
-    const fuel = this.#packer.fuelOf(pack, bytes.length);
-    const { result, usedFuel } = await this.#sendOrder(pack, bytes, fuel);
+    const pack = this.#packer.withFuel({ ...given, messages }, bytes.length);
+    const result = await this.#sendOrder(pack, bytes);
     if (result.kind === 'applied') {
-      this.#packer.succeeded(pack, result.value, usedFuel);
+      this.#packer.succeeded(pack, result.value.messages);
       return report(this.#deps, messages, result.value);
     }
     const { kind, error } = result;
     // Without the receipt of a failure, sending again could apply a message twice.
     const hasFailed = kind === 'no-effect' && hasReceipt(error);
-    const recovery = hasFailed ? this.#packer.failed(pack, error, fuel, usedFuel) : null;
+    const recovery = hasFailed ? this.#packer.failed(pack, error) : null;
     if (recovery === null) {
       const reported = writeError(error, kind === 'unknown');
       for (const message of messages) message.reject(reported);
@@ -238,7 +242,8 @@ export class WriteQueue implements TableWriter {
   }
 
   /** Stops waiting for the order once all of its callers have. */
-  async #sendOrder({ messages }: WriterPack, bytes: Uint8Array, fuel: OrderFuel) {
+  async #sendOrder(pack: FueledPack, bytes: Uint8Array): Promise<WriteResult<AppliedPack>> {
+    const { messages, fuelMax, isLean } = pack;
     const stop = messages.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
     let sent: { readonly tag: string; readonly ms: number } | null = null;
     const leaveOrder = (): void => {
@@ -250,15 +255,19 @@ export class WriteQueue implements TableWriter {
     const hints = hintsOfPack(messages);
     const places = placesOf({ lines: bytes, hints });
     const leaveLine = bytes.length > unpacedBytesMax ? this.#line.enter(bytes.length) : undefined;
-    const ends = [leaveLine, this.#backlog.enter(bytes.length), this.#overload.enter(bytes.length)];
+    const ends = [
+      leaveLine,
+      this.#backlog.enter(bytes.length),
+      this.#overload.enter(bytes.length, this.#now),
+    ];
     const onOrdered = (): void => {
       leaveLine!(true);
       this.#schedule();
     };
-    let usedFuel = null as number | null;
     this.#running.places += places;
     const result = await this.#deps.send(bytes, messages.length, {
-      ...fuel,
+      fuelMax,
+      isLean,
       hints,
       orderCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
       signal: stop?.signal,
@@ -267,12 +276,12 @@ export class WriteQueue implements TableWriter {
       },
       onOrdered: leaveLine && onOrdered,
       onFuel: (measured) => {
-        usedFuel = measured;
+        pack.usedFuel = measured;
       },
     });
     sent = null;
     this.#running.places -= places;
     for (const end of ends) end?.(result.kind === 'applied');
-    return { result, usedFuel };
+    return result;
   }
 }

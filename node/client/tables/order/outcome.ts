@@ -1,19 +1,12 @@
 /** Whether a write was applied, as a value, and the error with which the public API reports a failed one. */
+
 import { ProtocolError } from '../../../../protocol/errors.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import type { WriteError } from '../writer-types.ts';
 
 /** `no-effect` means that nothing was sent, or that a proof shows that the write will never be applied. */
 export type WriteFailure = { readonly kind: 'no-effect' | 'unknown'; readonly error: unknown };
 export type WriteResult<T> = { readonly kind: 'applied'; readonly value: T } | WriteFailure;
-
-/** What a write to a table rejects with. The reason of an abort lacks the field if it is not an object. */
-export type WriteError = Error & {
-  readonly code?: string;
-  /** False only if nothing was sent, or if it is proved that the write had no effect. */
-  readonly mayBeApplied: boolean;
-  /** Set if a writer has refused this attempt, which had no effect. An earlier one with its id still can. */
-  readonly overloaded?: true;
-};
 
 /** The messages of these errors already say that the outcome is open. */
 const openCodes =

@@ -15,7 +15,7 @@ import { lifeMs } from '../../../api-schema/bids.ts';
 import { freshNonce } from '../../../api-schema/nonce.ts';
 import { wait } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { outcomeText, transactOn } from '../../accounts/transaction.ts';
+import { outcomeText, type TransactionOutcome, transactOn } from '../../accounts/transaction.ts';
 import { isRefusal, nullIfCode } from '../../http/error.ts';
 import { failureCodeOf, failureOf } from '../read/outcomes.ts';
 import { type AuditedOrder, nullIfUnavailable } from '../read/read.ts';
@@ -49,19 +49,15 @@ export type OrderRequest = RetryTerms &
     /** A tag that other calls may use too. Default: a random one. */
     readonly sharedTag?: bigint | undefined;
     /** Awaited before each submission. If it throws, that submission is not made. */
-    readonly keep?: ((ticket: OrderTicket & { earliestMs: number }) => unknown) | undefined;
+    readonly keep?: ((ticket: OrderTicket) => unknown) | undefined;
+    /** Called with the ids of the transactions that the node took, and with what it has said about them. */
+    readonly onBidden?: (bids: ReadonlySet<string>, outcome: TransactionOutcome | null) => void;
   };
-
-/** What the node has said about the transaction: its price, that its tag was used, or which bids it took. */
-export type OrderPayment = bigint | null | 'tag-used' | ReadonlySet<string>;
-/** `latestMs` is the latest deadline of this call's transactions, or 0 if it has signed none. */
-export type EndedOrder = { proved: AuditedOrder; payment: OrderPayment; latestMs: number };
 
 type OrderInFlight = {
   readonly session: TableSession;
   readonly request: OrderRequest;
   readonly tag: bigint;
-  payment: OrderPayment;
   /** Null exactly while no transaction of this call can be ordered. */
   ticket: OrderTicket | null;
 };
@@ -70,14 +66,13 @@ type OrderInFlight = {
 export async function sendOrder(
   session: TableSession,
   request: OrderRequest,
-): Promise<WriteResult<EndedOrder> & { readonly value?: EndedOrder }> {
+): Promise<WriteResult<AuditedOrder> & { readonly value?: AuditedOrder }> {
   const tag = request.sharedTag ?? freshNonce();
-  const order: OrderInFlight = { session, request, tag, payment: null, ticket: null };
+  const order: OrderInFlight = { session, request, tag, ticket: null };
   try {
-    const proved = await offer(order).catch((error: unknown) => findRefused(order, error));
-    const value = { proved, payment: order.payment, latestMs: order.ticket?.latestMs ?? 0 };
-    if (failureCodeOf(proved) === null) return { kind: 'applied', value };
-    return { kind: 'no-effect', error: failureOf(proved), value };
+    const value = await offer(order).catch((error: unknown) => findRefused(order, error));
+    if (failureCodeOf(value) === null) return { kind: 'applied', value };
+    return { kind: 'no-effect', error: failureOf(value), value };
   } catch (error) {
     return { kind: order.ticket === null ? 'no-effect' : 'unknown', error };
   }
@@ -89,13 +84,11 @@ function refusalCodeOf(error: unknown): string | null {
 }
 
 /** An order can exist despite a refusal: the node may lie, or another call has sent it under the shared tag. */
-async function findRefused(order: OrderInFlight, error: unknown): Promise<AuditedOrder> {
-  const { session, request, tag, ticket } = order;
+async function findRefused({ session, request, tag, ticket }: OrderInFlight, error: unknown) {
   const mayExist = request.sharedTag !== undefined || ticket !== null;
   if (!mayExist || refusalCodeOf(error) === null) throw error;
   const proved = await findOrder(session, request.table, `${tag}`).catch(nullIfUnavailable);
   if (proved === null) throw error;
-  order.payment = 'tag-used';
   return proved;
 }
 
@@ -141,7 +134,7 @@ async function submit(
   // An earlier transaction may still be ordered, even if the node claimed to refuse it.
   const isRepeat = order.ticket !== null;
   const bids = new Set<string>();
-  let lastBid: string | null = null;
+  let isBidding = true;
   onProgress?.({ stage: 'sending', tag: name.tag, fuel: terms.fuel, budget: terms.budget });
   const outcome = await transactOn(
     { ...session, actions: [{ kind: 'table', change: { kind: 'order', table, tag, ...terms } }] },
@@ -155,9 +148,8 @@ async function submit(
         order.ticket = ticket;
       },
       afterSend: (id) => {
-        if (lastBid === null) onProgress?.({ stage: 'sent' });
-        if (lastBid === null && request.onOrdered) void reportOrdered(order, () => lastBid);
-        lastBid = id;
+        if (bids.size === 0) onProgress?.({ stage: 'sent' });
+        if (bids.size === 0 && request.onOrdered) void reportOrdered(order, bids, () => isBidding);
         bids.add(id);
       },
       // The receipt ends the bidding, whatever the node says about the transaction.
@@ -168,15 +160,12 @@ async function submit(
   )
     .catch(nullIfCode(tagUsedCode))
     .finally(() => {
-      lastBid = null;
+      isBidding = false;
     });
-  if (outcome !== null && 'receipt' in outcome) {
-    order.payment = bids;
-    return outcome;
-  }
-  const isTagUsed = outcome === null || outcome.reason === tagUsedCode;
-  order.payment = isTagUsed ? 'tag-used' : outcome.state === 'ordered' ? outcome.price : null;
-  if (isTagUsed || outcome.state !== 'gone') return null;
+  if (outcome === null) return null;
+  request.onBidden?.(bids, 'receipt' in outcome ? null : outcome);
+  if ('receipt' in outcome) return outcome;
+  if (outcome.state !== 'gone' || outcome.reason === tagUsedCode) return null;
   // After any lasting failure of a repeat, the fate of the earlier transaction decides.
   const isTemporary = outcome.reason === 'TABLE_OTHER_PROGRAM' || outcome.reason === 'TABLE_BUSY';
   if (isRepeat && !isTemporary) return null;
@@ -184,14 +173,14 @@ async function submit(
   throw new TableError(outcome.reason!, outcomeText(outcome));
 }
 
-/** The node's word is enough, because it only sets a writer's pace. @param bid - Null once the bidding has ended. */
-async function reportOrdered({ session, request }: OrderInFlight, bid: () => string | null) {
-  const { node, signal } = session;
+/** The node's word is enough, because it only sets a writer's pace. */
+async function reportOrdered(order: OrderInFlight, bids: Set<string>, isBidding: () => boolean) {
+  const { node, signal } = order.session;
   for (let pause = orderedPauseMs.first; ; pause = Math.min(1.2 * pause, orderedPauseMs.most)) {
     const view = await wait(pause, signal)
-      .then(() => (bid() === null ? null : node.transaction(bid()!, { signal })))
+      .then(() => (isBidding() ? node.transaction([...bids].at(-1)!, { signal }) : null))
       .catch(() => null);
-    if (view?.state === 'ordered') request.onOrdered?.();
+    if (view?.state === 'ordered') order.request.onOrdered?.();
     if (view?.state !== 'pending') return;
   }
 }

@@ -1,0 +1,59 @@
+/** The public types of a writer, whether it sends transactions or messages for a step. */
+import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
+import type { FailureCause } from '../../../protocol/table/transact/message.ts';
+import type { TableMessage } from '../../verifier/tables/batch.ts';
+import type { WriteDeadline } from './order/deadline.ts';
+
+/** The options of one message of a writer. */
+export type WriterSendOptions = WriteDeadline & {
+  /**
+   * What this transaction has in common with others, such as a warehouse. Transactions with equal hints run in
+   * the same part of their group. A hint never changes a result, and is not sent before rules 7.
+   */
+  readonly hint?: string | number | null | undefined;
+};
+
+/** Sends the messages of any number of concurrent callers to one table. */
+export type TableWriter = {
+  /**
+   * Rejects with a {@link WriteError}. Messages of concurrent calls are applied in any order.
+   * @param options - Default: those of the writer.
+   */
+  readonly send: (
+    message: Pick<TableMessage, 'key' | 'message'>,
+    options?: WriterSendOptions,
+  ) => Promise<WriteOutcome>;
+  /** Resolves when few messages are queued. Await it before each `send` that you do not await. */
+  readonly ready: () => Promise<void>;
+  /** Refuses further messages, and resolves when all earlier ones have their outcome. */
+  readonly close: () => Promise<void>;
+};
+
+/** The verified outcome of one message. */
+export type WriteOutcome = {
+  /** The version of the table that its order is part of. */
+  readonly version: number;
+  /** The message's line in its order, from 1. */
+  readonly line: number;
+  /** What a transaction has returned. Null for a step, and for a message without effect. */
+  readonly reply: unknown;
+  /** Why the message had no effect. Null only if it was applied. */
+  readonly refusal: string | null;
+  /** Whether the program refused the message, or how a transaction failed. Null if it was applied. */
+  readonly cause: FailureCause | null;
+  /** Set for a signed request, which can be refused although `refusal` is null. */
+  readonly request?: SignedOutcome;
+  /** Where a transaction failed, if a run on this computer has shown it. Null after `refuse`. */
+  readonly source: string | null;
+  /** A file for `anwansi verify`. It covers the whole order, but has only a hash of the messages. */
+  readonly receipt: Uint8Array;
+};
+
+/** What a write to a table rejects with. The reason of an abort lacks the field if it is not an object. */
+export type WriteError = Error & {
+  readonly code?: string;
+  /** False only if nothing was sent, or if it is proved that the write had no effect. */
+  readonly mayBeApplied: boolean;
+  /** Set if a writer has refused this attempt, which had no effect. An earlier one with its id still can. */
+  readonly overloaded?: true;
+};
