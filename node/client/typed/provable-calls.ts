@@ -1,3 +1,4 @@
+/** Sends transactions to a table on a network, with outcomes that can each be proved alone. */
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import { checkTerms } from '../tables/batches/request.ts';
 import { type CallWriterOptions, openCalls } from '../tables/calls/network.ts';
