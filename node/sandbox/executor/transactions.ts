@@ -38,7 +38,8 @@ export function* runTransactTask(
       const source = explanation.source || (called.ok ? '' : called.reason);
       notes[at] = { source, log: explanation.log, fuel: called.ok ? called.fuel : fuel };
     }
-    return called.ok ? { ...called, kind: 'ok' } : { kind: 'failed', class: called.class };
+    if (!called.ok) return { kind: 'failed', class: called.class };
+    return { kind: 'ok', value: called.value, fuel: called.fuel };
   };
   if (task.kind === 'part')
     return { kind: 'transacted', result: yield* runPart(task, channel, call, digestOf), notes };

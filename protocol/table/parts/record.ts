@@ -3,8 +3,7 @@ import { mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import { unlessThrown } from '../../errors.ts';
 import { InvalidRow, textOfBytes } from '../row.ts';
-import type { TransactCall } from '../transact/message.ts';
-import type { CallTrace } from '../transact/trace.ts';
+import type { CallTrace, TransactCall } from '../transact/message.ts';
 
 /** The SHA-256 of an answer, in hexadecimal. A sandbox cannot load a library for it, so its host provides it. */
 export type AnswerDigest = (answer: Uint8Array) => string;
@@ -21,7 +20,7 @@ export function recordOf({ reply, reads }: CallTrace, digestOf: AnswerDigest): s
   mark('PT3');
   const output = reply && unlessThrown(InvalidRow, () => textOfBytes(reply.value));
   if (reply === null || output === null) return noRecord;
-  const recorded = Array.from(reads.values(), (read): RecordedRead => {
+  const recorded = reads.map((read): RecordedRead => {
     if (read.kind === 'row') return [read.key, digestOf(utf8(read.value))];
     const { prefix, from, limit } = read.query;
     return [[prefix, from, limit], digestOf(utf8(`[${read.lines.join()}]`))];
@@ -56,8 +55,9 @@ export function reusing(
   digestOf: AnswerDigest | null,
   call: TransactCall,
 ): TransactCall {
+  if (line === noRecord) return call;
   return (input, limit, read) => {
-    const record = line === noRecord ? null : parseRecord(line);
+    const record = parseRecord(line);
     if (record === null) return call(input, limit, read);
     mark('PT4');
     const [fuel, output, reads] = record;

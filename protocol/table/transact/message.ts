@@ -3,7 +3,15 @@ import { assert, mark } from '../../assert.ts';
 import { utf8 } from '../../bytes.ts';
 import type { StepReply } from '../../execution/step.ts';
 import { byteFuel, levelFuel } from '../limits.ts';
-import { InvalidRow, keyText, parseJsonText, quoted, textOfBytes, utf8Length } from '../row.ts';
+import {
+  InvalidRow,
+  keyText,
+  parseJsonText,
+  quoted,
+  rowKeyBytesMax,
+  textOfBytes,
+  utf8Length,
+} from '../row.ts';
 import type { FailureCause } from './outcomes.ts';
 import { type CallOutput, failed, noWrites, parseOutput } from './output.ts';
 import {
@@ -65,9 +73,9 @@ export type SignatureHost = {
   readonly charge: (units: number) => void;
   readonly verifier: SignatureVerifier;
 };
-/** Answers a request of the program's import. Null makes the call trap. */
+/** Answers a request of the program's import. Null makes the call trap. The next request can overwrite the answer. */
 export type ImportReader = (request: Uint8Array, host?: SignatureHost) => Uint8Array | null;
-/** Calls `anw_transact` in a fresh instance. */
+/** Calls `anw_transact` in a fresh instance. The next message can overwrite the input. */
 export type TransactCall = (input: Uint8Array, fuel: bigint, read: ImportReader) => StepReply;
 
 export type MessageTerms = {
@@ -90,8 +98,50 @@ export type MessageRun = {
   readonly writes: ReadonlyMap<string, string>;
   readonly cost: TransactCost;
   /** What exactly was invalid, if anything. It is not part of any result. */
-  readonly detail?: string;
+  readonly detail?: string | undefined;
+  readonly trace: CallTrace;
 };
+
+export type TracedRead =
+  | { readonly kind: 'row'; readonly key: string; readonly value: string }
+  | { readonly kind: 'range'; readonly query: RangeQuery; readonly lines: readonly string[] };
+
+/** What a call has read and returned. Rows that are looked up after the call, for its writes, do not count. */
+export type CallTrace = {
+  /** Null if the call has failed. */
+  reply: Extract<StepReply, { kind: 'ok' }> | null;
+  /** Each different read once, in the order of the requests, even if the call is repeated (X93). */
+  readonly reads: TracedRead[];
+};
+
+/**
+ * Returns an encoder whose bytes are valid until its next use. Allocating more than 64 bytes for each text would
+ * cost several times as much as encoding it.
+ */
+function transientEncoder(): (text: string) => Uint8Array {
+  const encoder = new TextEncoder();
+  const buffer = new Uint8Array(4_096);
+  return (text) =>
+    text.length <= 32 || 3 * text.length > buffer.length
+      ? utf8(text)
+      : buffer.subarray(0, encoder.encodeInto(text, buffer).written);
+}
+
+const inputBytes = /* @__PURE__ */ transientEncoder();
+const answerBytes = /* @__PURE__ */ transientEncoder();
+
+/** The key that a request names, if that is ASCII without escapes. Null leaves the request to the parser. */
+function plainKeyOf(request: Uint8Array): string | null {
+  const last = request.length - 1;
+  const quote = 0x22;
+  if (last < 2 || last > rowKeyBytesMax || request[0] !== quote || request[last] !== quote)
+    return null;
+  for (let at = 1; at < last; at++) {
+    const byte = request[at]!;
+    if (byte < 0x20 || byte > 0x7e || byte === quote || byte === 0x5c) return null;
+  }
+  return textOfBytes(request.subarray(1, last));
+}
 
 export function rowCost(key: string, [value, depth]: StoredRow): TransactCost {
   const bytes = keyBytes + utf8Length(quoted(key)) + utf8Length(value);
@@ -115,10 +165,11 @@ export function rangeCost({ limit }: RangeQuery, { lines, depth }: StoredRange):
 class MessageMeter {
   fuel = 0n;
   bytes = 0;
+  readonly trace: CallTrace = { reply: null, reads: [] };
   readonly #terms: MessageTerms;
   readonly #rows: MessageRows;
   readonly #values = new Map<string, string>();
-  readonly #ranges = new Map<string, Uint8Array | null>();
+  #ranges: Map<string, Uint8Array | null> | undefined;
 
   constructor(terms: MessageTerms, rows: MessageRows) {
     this.#terms = terms;
@@ -135,12 +186,16 @@ class MessageMeter {
     this.bytes += bytes;
   }
 
+  /** How many further keys the message may use. */
+  get spareKeyCount(): number {
+    return (this.#terms.keyCountMax ?? transactLimits.keys) - this.#values.size;
+  }
+
   /** @param unnamedCount - Further keys, whose names are not known yet. @throws InvalidRow */
   checkKeyCount(keys: readonly string[], unnamedCount = 0): void {
-    const added = keys.filter((key) => !this.#values.has(key)).length;
-    const { keyCountMax = transactLimits.keys } = this.#terms;
-    if (this.#values.size + added + unnamedCount > keyCountMax)
-      throw new LimitExceeded(invalidReasons.keys(keyCountMax));
+    const added = new Set(keys.filter((key) => !this.#values.has(key))).size;
+    if (added + unnamedCount > this.spareKeyCount)
+      throw new LimitExceeded(invalidReasons.keys(this.spareKeyCount + this.#values.size));
   }
 
   value(key: string): string {
@@ -157,23 +212,34 @@ class MessageMeter {
     mark('Z133');
     if (request.length > transactLimits.requestBytes)
       throw new InvalidRow(`a read has at most ${transactLimits.requestBytes} bytes`);
+    const plainKey = plainKeyOf(request);
+    if (plainKey !== null) return this.#row(plainKey);
     const asked = parseJsonText(textOfBytes(request));
     const check = this.#terms.checksSignatures ? signatureCheckOf(asked) : null;
     if (check !== null) return verdictOf(check, host);
     if (typeof asked !== 'string') return this.#range(rangeQueryOf(asked, this.#terms.separator));
     keyText(asked);
-    this.checkKeyCount([asked]);
-    return utf8(this.value(asked));
+    return this.#row(asked);
+  }
+
+  #row(key: string): Uint8Array {
+    if (this.spareKeyCount < 1) this.checkKeyCount([key]);
+    const knownCount = this.#values.size;
+    const value = this.value(key);
+    if (this.#values.size > knownCount) this.trace.reads.push({ kind: 'row', key, value });
+    return answerBytes(value);
   }
 
   #range(query: RangeQuery): Uint8Array {
     const name = JSON.stringify(query);
+    this.#ranges ??= new Map();
     let answer = this.#ranges.get(name);
     if (answer === undefined) {
       const range = this.#rows.range(query);
       answer = range.lines && utf8(`[${range.lines.join()}]`);
       this.add(rangeCost(query, range));
       this.#ranges.set(name, answer);
+      if (range.lines) this.trace.reads.push({ kind: 'range', query, lines: range.lines });
     }
     if (answer === null) throw new LimitExceeded(invalidReasons.range);
     return answer;
@@ -207,6 +273,8 @@ export function rangeQueryOf(asked: unknown, separator: string | null): RangeQue
 
 type MessageEnd = Pick<MessageRun, 'writes' | 'detail'> & { readonly outcome: string };
 
+const exceeded = { outcome: null, writes: noWrites, detail: undefined };
+
 function invalid(flaw: InvalidRow, part: 'request' | 'output'): MessageEnd {
   if (flaw instanceof LimitExceeded) return failed('invalid', flaw.detail);
   return { ...failed('invalid', invalidReasons[part]), detail: flaw.detail };
@@ -221,14 +289,12 @@ function readOutput(bytes: Uint8Array, terms: MessageTerms, meter: MessageMeter)
     throw new LimitExceeded(invalidReasons.keys(transactLimits.keys));
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
   const output = parseOutput(lines, appliesUpdates);
-  const keys = new Set(output.main.writes.keys());
-  let entryCount = 0;
-  for (const update of output.updates) {
-    keys.add(update.key);
-    entryCount += entryCountOf(update);
-  }
-  for (const { writes } of output.fallbacks) for (const key of writes.keys()) keys.add(key);
-  meter.checkKeyCount([...keys], entryCount);
+  const { main, updates, fallbacks } = output;
+  const entryCount = updates.reduce((sum, update) => sum + entryCountOf(update), 0);
+  // A line names at most one key.
+  if (lines.length + entryCount <= meter.spareKeyCount) return output;
+  const written = [main, ...fallbacks].flatMap(({ writes }) => [...writes.keys()]);
+  meter.checkKeyCount([...written, ...updates.map(({ key }) => key)], entryCount);
   return output;
 }
 
@@ -268,13 +334,14 @@ function callMessage(terms: MessageTerms, meter: MessageMeter, call: TransactCal
   };
   // A call that needs more than the allowance exceeds it, however it would have ended.
   const fuel = terms.fuel < terms.allowance.fuel ? terms.fuel : terms.allowance.fuel;
-  const reply = call(utf8(terms.input), fuel, read);
+  const reply = call(inputBytes(terms.input), fuel, read);
   if (reply.kind === 'failed') {
     // Engines disagree on how much fuel a failed call used.
     meter.fuel += terms.fuel;
     if (flaw !== undefined) return invalid(flaw, 'request');
     return failed(reply.class === 'out-of-fuel' ? 'out-of-fuel' : 'trapped', reply.class);
   }
+  meter.trace.reply = reply;
   meter.fuel += reply.fuel + byteFuel * BigInt(reply.value.length);
   if (meter.isExceeded) return failed('out-of-fuel', '');
   const output = unlessInvalid(() => readOutput(reply.value, terms, meter));
@@ -296,5 +363,6 @@ export function runMessage(terms: MessageTerms, rows: MessageRows, call: Transac
   }
   meter.fuel += outcomeByteFuel * BigInt(utf8Length(end.outcome) + 1);
   const cost = { fuel: meter.fuel, bytes: meter.bytes };
-  return meter.isExceeded ? { outcome: null, writes: noWrites, cost } : { ...end, cost };
+  const { outcome, writes, detail } = meter.isExceeded ? exceeded : end;
+  return { outcome, writes, cost, detail, trace: meter.trace };
 }

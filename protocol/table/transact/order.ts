@@ -11,7 +11,7 @@
  * - `rows.ts` answers their reads from the trie. It runs in the sandbox too if that can read the table's files.
  * - `scout.ts` finds the rows that later messages need, for a host that has to fetch them.
  * - `signatures.ts` has the request that checks a signature, and decides which encodings are valid.
- * - `trace.ts` notes what a call has read, for the parts in which a group can run (`../parts/`).
+ * - `trace.ts` notes which keys a call has used, for the parts in which a group can run (`../parts/`).
  * - `outcomes.ts` has the format of outcomes, and the Merkle list in which an order commits to them.
  *
  * This file hands an order to the host. The rules are in spec/protocol/transactions.md.

@@ -16,7 +16,7 @@ import {
   type TransactCost,
 } from './message.ts';
 import { Scout } from './scout.ts';
-import { type CallTrace, Footprints, traced } from './trace.ts';
+import { Footprints } from './trace.ts';
 
 /** What all calls of a group have in common. */
 export type SequenceTerms = {
@@ -89,8 +89,6 @@ class RowsMissing extends Error {}
 const missingRow: StoredRow = ['null', 64];
 const missingRange: StoredRange = { lines: [], depth: 128 };
 
-export type TracedRun = MessageRun & { readonly trace: CallTrace };
-
 /** The messages of some orders, each of which sees what the earlier ones have written. */
 export class Sequence {
   spare: TransactCost;
@@ -103,6 +101,10 @@ export class Sequence {
   readonly #scout: Scout;
   readonly #known = new Map<string, StoredRow>();
   readonly #unsent = new Map<string, string>();
+  readonly #rows: MessageRows = {
+    row: (key) => this.#waitFor(() => this.#row(key)),
+    range: (query) => this.#waitFor(() => this.#range(query)),
+  };
 
   constructor(
     terms: SequenceTerms,
@@ -118,27 +120,22 @@ export class Sequence {
     this.spare = terms.spare;
   }
 
-  *run(at: number, allowance: TransactCost): Generator<RowFetch, TracedRun, void> {
+  *run(at: number, allowance: TransactCost): Generator<RowFetch, MessageRun, void> {
     yield* this.#scout.before(at, this.#waitCount);
-    let run: TracedRun | null;
+    let run: MessageRun | null;
     while ((run = unlessThrown(RowsMissing, () => this.#attempt(at, allowance))) === null)
       yield { isNeeded: true };
     return run;
   }
 
   /** @throws RowsMissing */
-  #attempt(at: number, allowance: TransactCost): TracedRun {
-    const stored: MessageRows = {
-      row: (key) => this.#waitFor(() => this.#row(key)),
-      range: (query) => this.#waitFor(() => this.#range(query)),
-    };
-    const { rows, call, trace } = traced(stored, this.#call(at, false));
-    const run = runMessage(this.#termsAt(at, allowance), rows, call);
+  #attempt(at: number, allowance: TransactCost): MessageRun {
+    const run = runMessage(this.#termsAt(at, allowance), this.#rows, this.#call(at, false));
     for (const [key, value] of run.writes) {
       this.#known.set(key, [value, this.#known.get(key)![1]]);
       this.#unsent.set(key, value);
     }
-    return { ...run, trace };
+    return run;
   }
 
   /** Runs a message without any effect. Returns whether none of its rows was missing. */
@@ -189,7 +186,9 @@ export class Sequence {
   }
 
   #row(key: string): StoredRow | null {
-    const row = this.#known.get(key) ?? this.#channel.rows([key])[0] ?? null;
+    const known = this.#known.get(key);
+    if (known !== undefined) return known;
+    const row = this.#channel.rows([key])[0] ?? null;
     if (row !== null) this.#known.set(key, row);
     return row;
   }
@@ -227,7 +226,7 @@ export function* runSequence(
     if (run.outcome === null || outcomeBytes > largeOrderLimits.outcomeBytes)
       return { end: 'exceeded', spare: sequence.spare };
     outcomes.push(run.outcome);
-    footprints?.add(run.trace, run);
+    footprints?.add(run);
     if (run.detail !== undefined) onInvalid?.(at, run.detail);
     used = { fuel: used.fuel + run.cost.fuel, bytes: used.bytes + run.cost.bytes };
   }
