@@ -24,6 +24,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   stalls: ['protocol/ledger/tables/order-outcomes.ts', 'protocol/ledger/tables/orders.ts'],
   updates: ['protocol/table/transact/updates.ts', 'protocol/table/transact/signatures.ts'],
   limits: ['protocol/ledger/epochs/limit-motions.ts', 'protocol/ledger/limits.ts'],
+  resets: ['node/sandbox/executor/instance-reset.ts', 'node/sandbox/executor/write-marks.ts'],
   jumps: ['protocol/ledger/time-jump.ts'],
 };
 
@@ -32,6 +33,11 @@ const certificateTests = [
   'test/protocol/ledger/tables/certificates.test.ts',
   'test/protocol/ledger/tables/part-lanes.test.ts',
   'test/protocol/receipt/certified-lanes.test.ts',
+];
+
+const resetTests = [
+  'test/node/sandbox/executor/instance-reset.test.ts',
+  'test/node/sandbox/executor/write-marks.test.ts',
 ];
 
 /** Code whose tests are not in its own folder, or are a small part of a slow one, by the start of its path. */
@@ -46,6 +52,8 @@ const ownTests: Readonly<Record<string, readonly string[]>> = {
   'protocol/table/transact/': ['test/protocol/table/transact-'],
   'protocol/ledger/epochs/limit-motions.ts': ['test/protocol/ledger/epochs/limit-motions.test.ts'],
   'protocol/ledger/limits.ts': ['test/protocol/ledger/epochs/limit-motions.test.ts'],
+  'node/sandbox/executor/instance-reset.ts': resetTests,
+  'node/sandbox/executor/write-marks.ts': resetTests,
   'protocol/ledger/time-jump.ts': ['test/protocol/ledger/time-jump.test.ts'],
 };
 

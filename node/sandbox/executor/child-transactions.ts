@@ -10,6 +10,7 @@ import type { TaskHost } from './run-task.ts';
 import type { FileRows } from './stored-rows.ts';
 import type { TaskResult, TransactTask } from './task.ts';
 import { runTransactTask } from './transactions.ts';
+import { withWriteMarks } from './write-marks.ts';
 
 installSignatureVerifier(nativeVerifier({ createPublicKey, verify }));
 
@@ -55,7 +56,10 @@ export function runInChild(
   { programAt, step }: TaskHost,
   stored: FileRows | undefined,
 ): TaskResult {
-  const run = runTransactTask(task, programAt(task.programPath), stored ?? parentRows, {
+  const opened = programAt(task.programPath);
+  // Only a validator makes enough calls to repay a second compilation.
+  const program = stored === undefined ? opened : withWriteMarks(opened);
+  const run = runTransactTask(task, program, stored ?? parentRows, {
     step,
     digestOf,
   });

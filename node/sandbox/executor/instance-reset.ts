@@ -10,6 +10,8 @@ export const reusedPageCountMax = 64;
 const globalCountMax = 256;
 /** Prefix of the exports that expose a program's mutable globals to the host. */
 const globalPrefix = `${reservedPrefix}global_`;
+/** The function with which a module of `write-marks.ts` marks a range of its memory. */
+export const markExport = `${reservedPrefix}mark`;
 
 /** A module whose instances can be reset, and the names under which it exports its globals. */
 export type ResettableModule = { readonly bytes: Uint8Array; readonly globals: readonly string[] };
@@ -95,14 +97,40 @@ function withExports(section: Reader, globals: readonly number[]): Uint8Array {
   return out.written.slice();
 }
 
+/** An instance, with the exports that the host uses in every call. */
+export type RunningInstance = {
+  readonly exports: Exports;
+  readonly memory: Memory;
+  readonly fuel: Global;
+  readonly depth: Global;
+  /** The host must call this before it writes to the memory. Only a module of `write-marks.ts` has it. */
+  readonly markWritten: ((start: number, length: number) => void) | undefined;
+  view: Uint8Array;
+};
+
+/** Growing a memory empties its views. Checking for that is much cheaper than asking for its buffer. */
+export function memoryBytes(instance: RunningInstance): Uint8Array {
+  if (instance.view.length === 0) instance.view = new Uint8Array(instance.memory.buffer);
+  return instance.view;
+}
+
+/** Returns the function that gives a used instance's memory its initial bytes, which end with the last nonzero one. */
+export type Restorer = (instance: RunningInstance, initial: Uint8Array) => () => void;
+
+const overwriter: Restorer = (instance, initial) => () => {
+  const memory = memoryBytes(instance);
+  memory.set(initial);
+  memory.fill(0, initial.length);
+};
+
 /** Keeps one instance of a module between two calls. */
 type SharedInstance = {
   /** Returns the kept instance, reset to its initial state; null if there is none. */
-  readonly take: () => Exports | null;
+  readonly take: () => RunningInstance | null;
   /** Records the state of a new instance before it is used. */
-  readonly begun: (exports: Exports) => void;
+  readonly begun: (instance: RunningInstance) => void;
   /** Keeps an instance unless its memory has grown, since memory cannot shrink. True if kept. */
-  readonly keep: (exports: Exports) => boolean;
+  readonly keep: (instance: RunningInstance) => boolean;
 };
 
 const renewals = new WeakMap<Module, SharedInstance>();
@@ -114,42 +142,39 @@ export const renewalOf = (module: Module): SharedInstance | undefined => renewal
  * Makes the calls of a module share one instance.
  * @param globals - From {@link renewable}.
  */
-export function renewInstances(module: Module, globals: readonly string[]): void {
-  renewals.set(module, sharedInstance(globals));
-}
-
-function sharedInstance(globals: readonly string[]): SharedInstance {
-  let kept: Exports | null = null;
-  /** The initial state of an instance: its memory without trailing zeros, and its globals. */
-  let initial: { bytes: number; memory: Uint8Array; globals: (number | bigint)[] } | null = null;
-  const memoryOf = ({ memory }: Exports): Uint8Array => new Uint8Array((memory as Memory).buffer);
-  const globalOf = (exports: Exports, name: string): Global => exports[name] as Global;
-  return {
+export function renewInstances(
+  module: Module,
+  globals: readonly string[],
+  restorer = overwriter,
+): void {
+  let kept: RunningInstance | null = null;
+  let restore: (() => void) | undefined;
+  let initial: { bytes: number; memory: Uint8Array; globals: (number | bigint)[] } | undefined;
+  const globalOf = ({ exports }: RunningInstance, name: string): Global => exports[name] as Global;
+  renewals.set(module, {
     take: () => {
-      const exports = kept;
-      if (exports === null || initial === null) return null;
+      const instance = kept;
+      if (instance === null || initial === undefined) return null;
       kept = null;
-      const memory = memoryOf(exports);
-      memory.set(initial.memory);
-      memory.fill(0, initial.memory.length);
+      restore ??= restorer(instance, initial.memory);
+      restore();
       for (const [at, name] of globals.entries())
-        globalOf(exports, name).value = initial.globals[at]!;
-      return exports;
+        globalOf(instance, name).value = initial.globals[at]!;
+      return instance;
     },
-    begun: (exports) => {
-      if (initial !== null) return;
-      const memory = memoryOf(exports);
-      const used = 1 + memory.findLastIndex((byte) => byte !== 0);
-      initial = {
+    begun: (instance) => {
+      restore = undefined;
+      const memory = memoryBytes(instance);
+      initial ??= {
         bytes: memory.length,
-        memory: memory.slice(0, used),
-        globals: globals.map((name) => globalOf(exports, name).value),
+        memory: memory.slice(0, 1 + memory.findLastIndex((byte) => byte !== 0)),
+        globals: globals.map((name) => globalOf(instance, name).value),
       };
     },
-    keep: (exports) => {
-      if (memoryOf(exports).length !== initial?.bytes) return false;
-      kept = exports;
+    keep: (instance) => {
+      if (memoryBytes(instance).length !== initial?.bytes) return false;
+      kept = instance;
       return true;
     },
-  };
+  });
 }

@@ -5,8 +5,8 @@ import { fuelAtStart } from '../../../protocol/execution/fuel.ts';
 import { depthExport, fuelExport, startExport } from '../../../protocol/wasm/abi.ts';
 import { depthLimit, runOutcome } from '../../../protocol/wasm/outcome.ts';
 import type { LocalFailureClass } from '../../base/interfaces.ts';
-import { type Exports, engine, type Global, type Memory, type Module } from './engine.ts';
-import { renewalOf } from './instance-reset.ts';
+import { type Exports, engine, type Module } from './engine.ts';
+import { markExport, memoryBytes, type RunningInstance, renewalOf } from './instance-reset.ts';
 import { programImports } from './read-import.ts';
 import { failureMessage } from './trap-message.ts';
 import { type FunctionNames, numbered, trapPlace } from './trap-place.ts';
@@ -91,14 +91,20 @@ function collect(): void {
   if (typeof gc === 'function') gc();
 }
 
-/** Exports of an instance in its initial state. */
-function instantiate(module: Module): Exports {
+/** An instance in its initial state. */
+function instantiate(module: Module): RunningInstance {
   const renewal = renewalOf(module);
   const renewed = renewal?.take() ?? null;
   if (renewed !== null) return renewed;
   const { exports } = newInstance(module);
-  renewal?.begun(exports);
-  return exports;
+  const { memory, [fuelExport]: fuel, [depthExport]: depth } = exports;
+  if (!(memory instanceof engine.Memory)) throw broken('it exports no memory');
+  if (!(fuel instanceof engine.Global) || !(depth instanceof engine.Global))
+    throw broken('it has no fuel counter');
+  const markWritten = exports[markExport] as RunningInstance['markWritten'];
+  const instance = { exports, memory, fuel, depth, markWritten, view: new Uint8Array() };
+  renewal?.begun(instance);
+  return instance;
 }
 
 function newInstance(module: Module): { readonly exports: Exports } {
@@ -130,14 +136,8 @@ export function takeUsedFuel(): bigint {
   return used;
 }
 
-/** An instance with its counters set. */
-export type RunningInstance = {
-  readonly exports: Exports;
-  readonly memory: Memory;
-  readonly fuel: Global;
-  readonly depth: Global;
-};
-type Instance = RunningInstance & { readonly explainsFailure: boolean };
+/** An instance during a call. */
+type Instance = { readonly running: RunningInstance; readonly explainsFailure: boolean };
 
 function broken(reason: string): HostFailure {
   return new HostFailure(
@@ -155,19 +155,16 @@ function withInstance<T>(
   let bytes = 0;
   let isKept = false;
   try {
-    const exports = instantiate(module);
-    const { memory, [fuelExport]: fuel, [depthExport]: depth } = exports;
-    if (!(memory instanceof engine.Memory)) throw broken('it exports no memory');
-    if (!(fuel instanceof engine.Global) || !(depth instanceof engine.Global))
-      throw broken('it has no fuel counter');
+    const instance = instantiate(module);
+    const { fuel, depth } = instance;
     try {
       fuel.value = fuelLeft;
       depth.value = depthLimit;
-      const result = use({ exports, memory, fuel, depth });
-      isKept = renewalOf(module)?.keep(exports) ?? false;
+      const result = use(instance);
+      isKept = renewalOf(module)?.keep(instance) ?? false;
       return result;
     } finally {
-      bytes = memory.buffer.byteLength;
+      bytes = memoryBytes(instance).length;
       const left = BigInt(fuel.value);
       usedFuel += fuelLeft - (left > 0n ? left : 0n);
     }
@@ -206,7 +203,7 @@ function callExport(
  * @see spec/protocol/execution.md X7
  */
 function start(instance: Instance): void {
-  if (instance.exports[startExport] === undefined) return;
+  if (instance.running.exports[startExport] === undefined) return;
   mark('X7');
   enter(instance, startExport, []);
 }
@@ -216,7 +213,7 @@ function start(instance: Instance): void {
  * @see spec/protocol/execution.md X73
  */
 function enter(
-  { exports, fuel, depth, explainsFailure }: Instance,
+  { running: { exports, fuel, depth }, explainsFailure }: Instance,
   name: string,
   values: (number | bigint)[],
 ): number | bigint | undefined {
@@ -261,29 +258,28 @@ const sizeOf = (argument: Argument): number =>
 
 /** Copies an argument into the program's memory and returns its pointer and length. */
 function lend(instance: Instance, argument: Argument): [number, number] {
-  const { memory } = instance;
   const bytes = sizeOf(argument);
   if (bytes === 0) {
     mark('X23');
     return [0, 0];
   }
   const pointer = Number(callExport(instance, 'anw_alloc', [bytes])) >>> 0;
-  // The allocation may have grown the memory, so its buffer is read only now.
-  const { buffer } = memory;
-  if (pointer + bytes > buffer.byteLength) {
+  // The allocation may have grown the memory, so it is viewed only now.
+  const memory = memoryBytes(instance.running);
+  if (pointer + bytes > memory.length) {
     mark('X24');
     throw new Failure('bad-value', `anw_alloc gave ${bytes} bytes that are outside of the memory`);
   }
-  const target = new Uint8Array(buffer, pointer, bytes);
-  if (argument instanceof Uint8Array) target.set(argument);
-  else argument.readInto(target);
+  instance.running.markWritten?.(pointer, bytes);
+  if (argument instanceof Uint8Array) memory.set(argument, pointer);
+  else argument.readInto(memory.subarray(pointer, pointer + bytes));
   return [pointer, bytes];
 }
 
-function copyResult({ buffer }: Memory, result: bigint, bytesMax: number): Uint8Array {
+function copyResult(memory: Uint8Array, result: bigint, bytesMax: number): Uint8Array {
   const pointer = Number(BigInt.asUintN(32, result >> 32n));
   const bytes = Number(BigInt.asUintN(32, result));
-  if (pointer + bytes > buffer.byteLength) {
+  if (pointer + bytes > memory.length) {
     mark('X25');
     throw new Failure('bad-value', `a result of ${bytes} bytes lies outside of the memory`);
   }
@@ -291,7 +287,7 @@ function copyResult({ buffer }: Memory, result: bigint, bytesMax: number): Uint8
     mark('X26');
     throw new Failure('bad-value', `a result of ${bytes} bytes; at most ${bytesMax} are allowed`);
   }
-  return new Uint8Array(buffer, pointer, bytes).slice();
+  return memory.slice(pointer, pointer + bytes);
 }
 
 /**
@@ -302,7 +298,7 @@ function copyResult({ buffer }: Memory, result: bigint, bytesMax: number): Uint8
 export function callNumber(
   callable: Callable,
   call: ProgramCall,
-  read: (result: number | bigint, memory: Memory) => Uint8Array,
+  read: (result: number | bigint, memory: Uint8Array) => Uint8Array,
 ): CallResult {
   const { baseline } = callable;
   try {
@@ -317,7 +313,7 @@ export function callNumber(
 function callOnce(
   { module, setupFuel, nameOf = numbered }: Callable,
   call: ProgramCall,
-  read: (result: number | bigint, memory: Memory) => Uint8Array,
+  read: (result: number | bigint, memory: Uint8Array) => Uint8Array,
 ): CallResult {
   const { seed, around } = call;
   const lent = seed === undefined ? call.arguments : [...call.arguments, seed];
@@ -327,20 +323,20 @@ function callOnce(
     if (begun === null)
       throw new Failure('out-of-fuel', `${call.fuel} units do not pay for a call of ${call.name}`);
     usedFuel += call.fuel - begun;
-    const run = (instance: Instance): CallResult => {
+    const run = (running: RunningInstance): CallResult => {
+      const instance = { running, explainsFailure: around === undefined };
       start(instance);
       const values: (number | bigint)[] = [];
       for (const argument of call.arguments) values.push(...lend(instance, argument));
       if (call.index !== undefined) values.push(BigInt.asIntN(64, call.index));
       if (seed !== undefined) values.push(lend(instance, seed)[0]);
       const result = callExport(instance, call.name, values);
-      const value = read(result, instance.memory);
-      return { ok: true, value, fuel: call.fuel - BigInt(instance.fuel.value) };
+      const value = read(result, memoryBytes(running));
+      return { ok: true, value, fuel: call.fuel - BigInt(running.fuel.value) };
     };
-    return withInstance(module, begun, (given) => {
-      const instance = { ...given, explainsFailure: around === undefined };
-      return around === undefined ? run(instance) : around(instance, () => run(instance));
-    });
+    return withInstance(module, begun, (running) =>
+      around === undefined ? run(running) : around(running, () => run(running)),
+    );
   } catch (error) {
     if (!(error instanceof Failure)) throw error;
     const reason = `${error.message}${trapPlace(error.frames, nameOf)}`;

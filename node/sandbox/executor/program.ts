@@ -26,7 +26,7 @@ import {
   HostFailure,
   type ProgramCall,
 } from './instance.ts';
-import { renewable, renewInstances } from './instance-reset.ts';
+import { type ResettableModule, renewable, renewInstances } from './instance-reset.ts';
 import { whileReading } from './read-import.ts';
 import { rewriteProgram } from './rewrite.ts';
 import { failureMessage, loggedLines } from './trap-message.ts';
@@ -35,6 +35,8 @@ import { functionNames } from './trap-place.ts';
 /** An admitted, rewritten and compiled program. */
 export type OpenedProgram = Callable & {
   readonly exports: ProgramExports;
+  /** The module before it was compiled, if it runs transactions and its instances can be reset. */
+  readonly resettable?: (ResettableModule & { readonly original: Uint8Array }) | undefined;
   /** Why rewriter 1 rejects the program; absent if rewriter 1 admits it. */
   readonly firstRefusal?: ProgramErrorDetail | undefined;
 };
@@ -59,7 +61,8 @@ export function openProgram(
   const renewed = renewable(rewritten);
   const module = compiled(renewed?.bytes ?? rewritten);
   if (renewed !== null) renewInstances(module, renewed.globals);
-  const program = { module, exports, setupFuel, nameOf, firstRefusal };
+  const resettable = renewed && exports.transact ? { ...renewed, original: bytes } : undefined;
+  const program = { module, exports, setupFuel, nameOf, firstRefusal, resettable };
   if (compileBaseline === undefined) return program;
   let baseline: Module | null = null;
   return { ...program, baseline: () => (baseline ??= compileBaseline(rewritten)) };
@@ -233,7 +236,7 @@ export function transact(
 ): CallResult {
   const around: ProgramCall['around'] = (instance, call) => {
     try {
-      return whileReading({ memory: instance.memory, fuel: instance.fuel, read }, call);
+      return whileReading({ instance, read }, call);
     } finally {
       const { exports } = instance;
       explain?.({ source: failureMessage(exports, instance), log: loggedLines(exports, instance) });
