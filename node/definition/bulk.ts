@@ -48,7 +48,7 @@ type CheckedClaim = {
   readonly settings: unknown;
   readonly input: unknown;
 };
-type MessageHandler = (state: StepState, row: unknown, message: Record<string, unknown>) => unknown;
+type StepHandler = (state: StepState, row: unknown, message: Record<string, unknown>) => unknown;
 
 type StepState = {
   readonly data: DataDeclaration;
@@ -61,7 +61,7 @@ type StepState = {
   /** The last claim that this call has sent for each collection. */
   sent: Map<string, CheckedClaim>;
   /** The messages for each row are equal, so only the first one of a call chooses its handler. */
-  onEach: MessageHandler | null;
+  onEach: StepHandler | null;
   /** What `run` gets. A new object for each row would cost more than a typical operation. */
   readonly given: Record<string, unknown>;
   hasSentSlices: boolean;
@@ -254,7 +254,7 @@ function deliver(
   return open === undefined ? next : incomplete(unbuiltText(name, open));
 }
 
-function handlerOf({ refuse }: StepState, message: unknown): MessageHandler {
+function handlerOf({ refuse }: StepState, message: unknown): StepHandler {
   if (hasOnly(message, bulkFields)) return changeRow;
   if (hasOnly(message, reindexFields)) return reindex;
   if (hasOnly(message, endMovesFields)) return endMoves;

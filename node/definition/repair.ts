@@ -44,8 +44,8 @@ function repairRow(collection: RepairedCollection, key: string, stored: unknown)
   const row = rules.read(key, upgraded);
   if (row !== stored) rows.set(key, row);
   if (!rules.hasIndexes) return;
-  // An index function may change its argument.
-  const after = rules.entriesFor(id, rules.sortedCopy(row));
+  // The row is stored by now, so an index function may change it.
+  const after = rules.entriesFor(id, row, row === upgraded);
   const before = row === upgraded ? after : rules.storedEntries(id, upgraded);
   for (let at = 0; at < after.length; at++) {
     const entry = after[at] ?? null;

@@ -59,6 +59,14 @@ export const budgets = {
     packed: { lookups: 3, restoredBytes: 32_000, fuel: 950_000, parses: 0 },
     signed: { lookups: 4, restoredBytes: 70_000, fuel: 2_300_000, parses: 1.1 },
   },
+  /** The fuel of the template `table` for each account, with its index entry. A rename includes the probes. */
+  fuelPerRow: {
+    import: 190_000,
+    bulk: 205_000,
+    inspection: 100_000,
+    inspectionWithRename: 245_000,
+    migration: 175_000,
+  },
   /** The orders in which a new writer sends 6,000 transfers. */
   writerOrders: 25,
   /** The different requests of one `table call` without a trust file or a cached program. */

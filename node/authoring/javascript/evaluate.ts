@@ -2,12 +2,13 @@
 import { readFile } from 'node:fs/promises';
 import { assert } from '../../../protocol/assert.ts';
 import { unlessThrown } from '../../../protocol/errors.ts';
+import { tableRewriterVersion } from '../../../protocol/params.ts';
 import { depthExport, fuelExport } from '../../../protocol/wasm/abi.ts';
-import { instrument } from '../../../protocol/wasm/instrument.ts';
 import { depthLimit } from '../../../protocol/wasm/outcome.ts';
 import { link, pageBytes } from '../../program/linker/link.ts';
 import { type Global, engine as host, type Memory } from '../../sandbox/executor/engine.ts';
 import { programImports } from '../../sandbox/executor/read-import.ts';
+import { rewriteProgram } from '../../sandbox/executor/rewrite.ts';
 import { buildFailed } from '../languages/compiler.ts';
 import { type Bundle, isDefinition } from './bundle.ts';
 import { definitionSizeAdvice, outlineScript } from './definition-module.ts';
@@ -99,7 +100,10 @@ type EngineFunction = (...values: number[]) => number;
 function instantiate({ linkable, functions, heapAt }: OpenedEngine) {
   const spare = linkable.imported === undefined ? sparePages : transactionSparePages;
   const pages = Math.ceil(heapAt / pageBytes) + spare;
-  const linked = instrument(link(linkable, { pages, exported: functions }), { imports: 'read' });
+  const linked = rewriteProgram(
+    link(linkable, { pages, exported: functions }),
+    tableRewriterVersion,
+  );
   assert(linked.kind === 'ok', 'the engine is within the limits of programs');
   const { exports } = new host.Instance(new host.Module(linked.bytes), programImports);
   const c = exports as Readonly<Record<string, EngineFunction>>;

@@ -60,7 +60,7 @@ export function noteRow(
 ): void {
   const { samples, writers, outOfBounds } = census;
   const name = collectionOfKey(key);
-  const [owner = '', item] = key.slice(name.length + 1).split('/');
+  const [owner = '', item] = key.startsWith('_') ? key.slice(name.length + 1).split('/') : [];
   if (key === deploymentKey) census.hasToken = true;
   else if (key.startsWith(indexStatePrefix)) census.states.add(owner);
   else if (key.startsWith(callerKey(''))) {
@@ -75,7 +75,7 @@ export function noteRow(
     if (!isRight) census.misshapen.set(owner, key);
   } else if (key === settingsKey || /^[A-Za-z\d]+$/.test(name)) {
     census.hasSettings ||= key === settingsKey;
-    if (writers.size < writerCountMax)
+    if (writers.size < writerCountMax && Math.max(key.length, text.length) >= 64)
       for (const [writer] of `${key} ${text}`.matchAll(/\b[\da-f]{64}\b/g)) writers.add(writer);
     const known = samples.get(name) ?? [];
     if (known.length < sampleCountMax) samples.set(name, [...known, JSON.parse(text)]);

@@ -10,7 +10,8 @@ import type { RowFindings } from '../../definition/inspect.ts';
 import { collectionOfKey } from '../../definition/moves.ts';
 import { idRules } from '../../definition/row-ids.ts';
 import { mapValues, type ValueShape } from '../../definition/shapes.ts';
-import { inspectRows, type ProgramChange, type SurveyedProgram } from './survey.ts';
+import { inspectRows } from './inspect.ts';
+import type { ProgramChange, SurveyedProgram } from './survey.ts';
 
 const exampleCount = 6;
 /** For each collection. Both programs check this many in about a second. */
@@ -82,18 +83,23 @@ function probesOf({ installed, survey }: ProgramChange, name: string): Map<strin
 async function probedIndexes(change: ProgramChange, name: string): Promise<string[]> {
   const probes = probesOf(change, name);
   const written = new Map<string, RowFindings>();
-  await inspectRows(change.version, change.installed, probes, (key, found) => {
+  await inspectRows(change.version, change.installed.sandbox, probes, (key, found) => {
     if (found.mismatch ?? found.migrations ?? found.lacksDefaults ?? found.unknownField)
       probes.delete(key);
     else written.set(key, found);
   });
   const changed: string[] = [];
-  await inspectRows(change.version, change.next, probes, (key, { entries = [], mismatch }) => {
-    const old = written.get(key)!.entries ?? [];
-    const isShared = (entry: string): boolean => old.includes(entry) && entries.includes(entry);
-    if (mismatch === undefined)
-      changed.push(...[...old, ...entries].filter((one) => !isShared(one)));
-  });
+  await inspectRows(
+    change.version,
+    change.next.sandbox,
+    probes,
+    (key, { entries = [], mismatch }) => {
+      const old = written.get(key)!.entries ?? [];
+      const isShared = (entry: string): boolean => old.includes(entry) && entries.includes(entry);
+      if (mismatch === undefined)
+        changed.push(...[...old, ...entries].filter((one) => !isShared(one)));
+    },
+  );
   return changed.map(collectionOfKey);
 }
 

@@ -15,6 +15,7 @@ import { nullIfCallFailed } from '../typed/errors.ts';
 import { askWithRows, readRows } from '../typed/reads.ts';
 import { callerDangers } from './changed-callers.ts';
 import { indexDangers, wrongIndexes } from './changed-indexes.ts';
+import type { SurveyMemory } from './inspect.ts';
 import { firstKeys } from './pieces.ts';
 import type { DeploymentPlan } from './plan.ts';
 import { type ProgramChange, type RowSurvey, type SurveyedProgram, surveyRows } from './survey.ts';
@@ -33,7 +34,7 @@ async function rowsAsSeen(
   const line = { key: '$migrate', message: [...texts.keys()] };
   const isRow = ([key, text]: [string, string]): boolean =>
     text !== 'null' && !key.startsWith(indexStatePrefix) && !collectionOfKey(key).includes('.');
-  return askWithRows(version, sandbox, line, texts, written).then(() => {
+  return askWithRows(version, sandbox, [line], texts, written).then(() => {
     const seen = [...new Map([...texts, ...written])].filter(isRow);
     return Object.fromEntries(seen.map(([key, text]) => [key, JSON.parse(text)]));
   }, nullIfCallFailed);
@@ -61,7 +62,7 @@ async function undoneRow(change: ProgramChange, keys: readonly string[]): Promis
 }
 
 /** Surveys the rows with the installed program, if they could have anything that it has yet to store. */
-async function unfinishedWork(change: ProgramChange) {
+async function unfinishedWork(change: ProgramChange, pages: SurveyMemory['pages']) {
   const { version, installed, survey } = change;
   const dangers: string[] = [];
   const repair = async (keys: readonly string[]): Promise<void> => {
@@ -77,8 +78,9 @@ async function unfinishedWork(change: ProgramChange) {
   };
   const isNeeded =
     installed.outline.migrations?.length || survey.defaulted.size || wrongIndexes(change).length;
+  const memory = { pages, findings: new Map() };
   const own =
-    change.canInspect && isNeeded ? await surveyRows(version, installed, { repair }) : null;
+    change.canInspect && isNeeded ? await surveyRows(version, installed, { repair, memory }) : null;
   return { dangers, wrongAlready: own?.indexes ?? new Map() };
 }
 
@@ -145,12 +147,12 @@ export function comparePrograms(
   before: DefinitionOutline,
   next: SurveyedProgram,
   survey: RowSurvey,
-  isDevelopment = false,
+  { isDevelopment = false, memory }: { isDevelopment?: boolean | undefined; memory: SurveyMemory },
 ): Promise<FoundChanges> {
   return version.withProgram(async (sandbox) => {
     const canInspect = (await version.runtime()) > 2;
     const change = { version, installed: { sandbox, outline: before }, next, survey, canInspect };
-    const unfinished = await unfinishedWork(change);
+    const unfinished = await unfinishedWork(change, memory.pages);
     const settings = await settingsChanges(change);
     const outside = [...survey.census.outOfBounds].map(
       ([name, count]) =>

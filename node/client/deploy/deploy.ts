@@ -6,7 +6,8 @@
  * 2. The program is installed, but only over the program that the plan has seen. From then on, its reads migrate
  *    old rows (`node/definition/migrations.ts`).
  * 3. A second survey finds what is still to do, including what writers have stored since the first. `pieces.ts`
- *    sends those keys to `$migrate`. The new program creates no such work, so one survey finds all of it.
+ *    sends those keys to `$migrate`. The new program creates no such work, so one survey finds all of it. That
+ *    survey runs the program only on the rows that have changed since the first.
  * 4. `finish.ts` tells the program that its indexes are complete and its moves are done.
  *
  * No step keeps any state, so an interrupted deployment continues when it is run again.
@@ -74,14 +75,14 @@ export async function migrate(
   version: OpenedVersion,
   program: SurveyedProgram,
   before: DefinitionOutline,
-  { onProgress, ...options }: DeploymentOptions,
+  { onProgress, ...options }: DeploymentOptions & Pick<SurveyOptions, 'memory'>,
 ): Promise<RowSurvey> {
   const survey = await surveyRows(version, program, {
     ...options,
     onProgress: (done, total) => onProgress?.('checking', done, total),
-    repair: async (keys) => {
+    repair: async (keys, kind) => {
       const report = (done: number): void => onProgress?.('migrating', done, keys.length);
-      throwIfFailed(await sendRepairs(target.send, keys, report));
+      throwIfFailed(await sendRepairs(target.send, keys, kind, report));
     },
   });
   const { dangers, needsRepairs } = planOf(before, program.outline, survey, true);
@@ -117,8 +118,9 @@ async function installedOutline(version: OpenedVersion): Promise<DefinitionOutli
 export async function prepareDeployment(
   access: Pick<TableAccess, 'latest'>,
   { sandbox, programId }: NewProgram,
-  options: DeploymentOptions = {},
+  given: DeploymentOptions = {},
 ): Promise<PreparedDeployment> {
+  const options = { ...given, memory: { pages: new Map(), findings: new Map() } };
   const { onProgress, ...rest } = options;
   const version = await access.latest({});
   const before = await installedOutline(version);
@@ -132,7 +134,7 @@ export async function prepareDeployment(
   const plan = planOf(before, outline, survey, isInstalled);
   const isCompared = !isInstalled && before !== noOutline;
   const changes = isCompared
-    ? await comparePrograms(version, before, program, survey, options.isDevelopment)
+    ? await comparePrograms(version, before, program, survey, rest)
     : { steps: [], dangers: [] };
   const dangers = [...plan.dangers, ...changes.dangers];
   const run: PreparedDeployment['run'] = async (target) => {

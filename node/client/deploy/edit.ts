@@ -17,7 +17,7 @@ import { markerPrefix } from '../requests/request.ts';
 import type { TableEdit } from '../tables/batches/request.ts';
 import type { OpenedVersion } from '../typed/access.ts';
 import { outlineIn } from '../typed/outline.ts';
-import { scanPages } from '../typed/scan.ts';
+import { type ScannedPage, scanPages } from '../typed/scan.ts';
 import { emptyCensus, noteRow } from './census.ts';
 import { type DeploymentTarget, migrate } from './deploy.ts';
 import { marksOf } from './marks.ts';
@@ -71,9 +71,9 @@ export async function checkWritten(
       );
     return isStored;
   };
-  async function* editedPages(): AsyncGenerator<readonly string[]> {
-    for await (const lines of written()) yield lines.filter(isRow);
-    yield* kept();
+  async function* editedPages(): AsyncGenerator<ScannedPage> {
+    for await (const lines of written()) yield { lines: lines.filter(isRow) };
+    for await (const lines of kept()) yield { lines };
   }
   const survey = await surveyRows({ ...version, editedPages }, program);
   for (const danger of survey.dangers.values())
@@ -110,7 +110,7 @@ export async function checkEdit(
   async function* kept(): AsyncGenerator<readonly string[]> {
     if (isWhole) return;
     for await (const page of scanPages(version))
-      yield page.filter((line) => !lines.has(textAt(line)));
+      yield page.lines.filter((line) => !lines.has(textAt(line)));
   }
   const edited = { ...version, rowCount: lines.size + (isWhole ? 0 : version.rowCount) };
   const { collections, needsRepairs } = await withInstalled(version, (program) =>

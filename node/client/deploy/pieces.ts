@@ -1,6 +1,5 @@
 /** Sends the keys that need `$migrate` in small transactions, between which other writers have their turn. */
-import { utf8 } from '../../../protocol/bytes.ts';
-import { quoted } from '../../../protocol/table/row.ts';
+import { quoted, utf8Length } from '../../../protocol/table/row.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import type { SentCall } from '../typed/access.ts';
 
@@ -8,19 +7,27 @@ import type { SentCall } from '../typed/access.ts';
 const pieceKeyCountMax = 120;
 /** A message has up to 16 KiB. */
 const pieceBytesMax = 15_000;
-/** Other writers wait for at most this many pieces. */
-const sentPieceCountMax = 4;
+/** Other writers wait for at most this many pieces. A repair in place changes no index, and writes only its row. */
+const sentPieceCountMax = { any: 4, inPlace: 8 } as const;
 
+export type RepairKind = keyof typeof sentPieceCountMax;
 export type SendRepair = (
   line: TableMessage,
 ) => Promise<Pick<SentCall, 'cause' | 'refusal' | 'version'>>;
 export type FailedRepair = { readonly key: string; readonly reason: string };
 
-/** The keys from a position on that fit into one message. */
-export function firstKeys(keys: readonly string[], from: number): readonly string[] {
+/**
+ * The keys from a position on that fit into one message.
+ * @param values - The JSON of the keys' rows. With it, the message's fuel has to cover at most a page of rows.
+ */
+export function firstKeys(
+  keys: readonly string[],
+  from: number,
+  values?: ReadonlyMap<string, string>,
+): readonly string[] {
   let bytes = 0;
   const fits = (key: string): boolean => {
-    bytes += utf8(quoted(key)).length + 1;
+    bytes += utf8Length(quoted(key)) + 1 + (values?.get(key)?.length ?? 0) / 4;
     return bytes <= pieceBytesMax;
   };
   return keys.slice(from, from + pieceKeyCountMax).filter(fits);
@@ -33,6 +40,7 @@ export function firstKeys(keys: readonly string[], from: number): readonly strin
 export async function sendRepairs(
   send: SendRepair,
   keys: readonly string[],
+  kind: RepairKind = 'any',
   onProgress: (done: number) => void = () => {},
 ): Promise<FailedRepair | null> {
   const halves: (readonly string[])[] = [];
@@ -45,7 +53,7 @@ export async function sendRepairs(
     return piece;
   };
   while (done < keys.length) {
-    const pieces = Array.from({ length: sentPieceCountMax }, nextPiece).filter(
+    const pieces = Array.from({ length: sentPieceCountMax[kind] }, nextPiece).filter(
       (piece) => piece.length > 0,
     );
     const outcomes = await Promise.all(pieces.map((message) => send({ key: '$migrate', message })));

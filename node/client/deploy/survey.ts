@@ -1,15 +1,13 @@
 /** Compares the verified rows of a version with what a program needs, by running its `$inspect` on this computer. */
-import { quoted, textAt } from '../../../protocol/table/row.ts';
-import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
+import { quoted } from '../../../protocol/table/row.ts';
 import type { RowFindings } from '../../definition/inspect.ts';
 import { indexStatePrefix, settingsKey, textHash } from '../../definition/keys.ts';
 import type { DefinitionOutline } from '../../definition/outline.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import type { OpenedVersion } from '../typed/access.ts';
-import { askWithRows } from '../typed/reads.ts';
-import { scanPages } from '../typed/scan.ts';
 import { emptyCensus, noteRow, type RowCensus } from './census.ts';
-import { firstKeys } from './pieces.ts';
+import { inspectVersion, type SurveyMemory } from './inspect.ts';
+import type { RepairKind } from './pieces.ts';
 
 export type SurveyedProgram = {
   readonly sandbox: TableSandbox;
@@ -65,8 +63,9 @@ export type ProgramChange = {
 };
 
 export type SurveyOptions = {
+  readonly memory?: SurveyMemory;
   /** Gets the keys that need `$migrate`, once for each share of the table. */
-  readonly repair?: (keys: readonly string[]) => Promise<void>;
+  readonly repair?: (keys: readonly string[], kind: RepairKind) => Promise<void>;
   readonly onProgress?: (done: number, total: number) => void;
   /** A larger table is read several times, for one *share* of its rows each, which bounds the memory. */
   readonly rowsPerShare?: number;
@@ -90,7 +89,7 @@ const keyPattern = /^([A-Za-z][A-Za-z\d]*)(\.[A-Za-z\d]+)?:/;
 
 /** Ignores the characters of escapes, so that a row's key and the id in its entries have the same share. */
 const shareOf = (id: string, count: number): number =>
-  count === 1 ? 0 : (textHash(id.replace(/[%25F/]/g, '')) >>> 8) % count;
+  (textHash(id.replace(/[%25F/]/g, '')) >>> 8) % count;
 
 const nameOf = (key: string): string => key.slice(0, key.indexOf(':'));
 
@@ -145,38 +144,14 @@ function compareEntries(survey: RowSurvey, share: ShareRows, { indexes }: Defini
     else if (!survey.indexes.get(nameOf(entry))) survey.indexes.set(nameOf(entry), key);
   };
   for (const [entry, { key, id }] of wanted)
-    if (stored.get(entry) !== quoted(id)) addWrong(entry, key);
+    if (stored.get(entry) === quoted(id)) stored.delete(entry);
+    else addWrong(entry, key);
   // The row that should have a unique entry may be deleted before its repair.
-  for (const [entry, id] of stored)
-    if (!wanted.has(entry) || quoted(wanted.get(entry)!.id) !== id) addWrong(entry, entry);
+  for (const entry of stored.keys()) addWrong(entry, entry);
 }
 
-/** @param rows - The JSON of each key. */
-export async function inspectRows(
-  version: OpenedVersion,
-  { sandbox }: SurveyedProgram,
-  rows: ReadonlyMap<string, string>,
-  add: (key: string, found: RowFindings) => void,
-): Promise<void> {
-  const keys = [...rows.keys()];
-  for (let at = 0; at < keys.length; ) {
-    const line = { key: '$inspect', message: firstKeys(keys, at) };
-    for (const found of await askWithRows<RowFindings[]>(version, sandbox, line, rows))
-      add(keys[at++]!, found);
-  }
-}
-
-export async function surveyRows(
-  version: OpenedVersion,
-  program: SurveyedProgram,
-  options: SurveyOptions = {},
-): Promise<RowSurvey> {
-  const { rowsPerShare = rowsPerShareDefault } = options;
-  const { outline, sandbox } = program;
-  const sources = new Set(outline.migrations?.flatMap(({ from }) => from ?? []));
-  const isCollection = (name: string): boolean => Object.hasOwn(outline.indexes, name);
-  const shareCount = Math.max(1, Math.ceil(version.rowCount / rowsPerShare));
-  const survey: RowSurvey = {
+function emptySurvey(): RowSurvey {
+  return {
     dangers: new Map(),
     dangersLeft: dangerCountMax,
     migrated: [],
@@ -188,6 +163,18 @@ export async function surveyRows(
     isMovePending: false,
     oldEntryCount: 0,
   };
+}
+
+export async function surveyRows(
+  version: OpenedVersion,
+  program: SurveyedProgram,
+  { rowsPerShare = rowsPerShareDefault, memory, ...options }: SurveyOptions = {},
+): Promise<RowSurvey> {
+  const { outline } = program;
+  const sources = new Set(outline.migrations?.flatMap(({ from }) => from ?? []));
+  const isCollection = (name: string): boolean => Object.hasOwn(outline.indexes, name);
+  const shareCount = Math.max(1, Math.ceil(version.rowCount / rowsPerShare));
+  const survey = emptySurvey();
   let done = 0;
 
   /** Returns whether the program must inspect the row. */
@@ -198,8 +185,9 @@ export async function surveyRows(
     }
     const [start, name, index] = keyPattern.exec(key) ?? [];
     if (start === undefined) return number === 0 && key === settingsKey;
-    const id = index === undefined ? key.slice(start.length) : `${JSON.parse(value)}`;
-    if (shareOf(id, shareCount) !== number) return false;
+    const idOf = (): string =>
+      index === undefined ? key.slice(start.length) : `${JSON.parse(value)}`;
+    if (shareCount > 1 && shareOf(idOf(), shareCount) !== number) return false;
     if (index !== undefined && (isCollection(name!) || sources.has(name!)))
       share.stored.set(key, value);
     return index === undefined;
@@ -212,21 +200,18 @@ export async function surveyRows(
       taken: sources.size > 0 ? new Set() : null,
       repairs: new Set(),
     };
-    for await (const lines of scanPages(version)) {
-      sandbox.signal.throwIfAborted();
-      const rows = new Map<string, string>();
-      for (const line of lines) {
-        const key = textAt(line);
-        const value = valueOfLine(line, quoted(key));
+    await inspectVersion(version, program.sandbox, memory, {
+      isInspected: (key, value) => {
         if (number === 0) noteRow(survey.census, outline, key, value);
-        if (sortRow(share, number, key, value)) rows.set(key, value);
-      }
-      await inspectRows(version, program, rows, addFindings.bind(null, survey, share));
-      done += lines.length;
-      options.onProgress?.(Math.floor(done / shareCount), version.rowCount);
-    }
+        return sortRow(share, number, key, value);
+      },
+      add: (key, found) => addFindings(survey, share, key, found),
+      onPage: (lineCount) =>
+        options.onProgress?.(Math.floor((done += lineCount) / shareCount), version.rowCount),
+    });
     compareEntries(survey, share, outline);
-    await options.repair?.([...share.repairs]);
+    const isInPlace = !survey.isMovePending && survey.indexes.size + survey.oldEntryCount === 0;
+    await options.repair?.([...share.repairs], isInPlace ? 'inPlace' : 'any');
   }
   return survey;
 }

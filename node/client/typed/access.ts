@@ -30,7 +30,7 @@ export type OpenedVersion = ReadPoint & {
   /** Everything that it shows is checked against the version's root. */
   readonly open: TrieOpener;
   /** The lines that a scan yields in place of the stored ones, to check an edit before it is made. */
-  readonly editedPages?: () => AsyncIterable<readonly string[]>;
+  readonly editedPages?: () => AsyncIterable<{ readonly lines: readonly string[] }>;
   readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   /** The JavaScript runtime of the program that is installed at this version. */
   readonly runtime: () => Promise<number>;

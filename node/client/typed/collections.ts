@@ -180,7 +180,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     const { version, timeMs } = opened;
     const listed = await listedAt(opened);
     await answerReads(opened, checkMoved(listed));
-    for await (const lines of scanPages(opened))
+    for await (const { lines } of scanPages(opened))
       for (const line of lines) {
         const key = textAt(line);
         if (ids.textOfKey(key) === null) continue;

@@ -18,8 +18,9 @@ export async function outlineIn(
   version: OpenedVersion,
   sandbox?: OutlinedSandbox,
 ): Promise<DefinitionOutline> {
-  const describe = (running: TableSandbox): Promise<DefinitionOutline> =>
-    askWithRows(version, running, { key: outlineKey, message: null }, new Map());
+  const lines = [{ key: outlineKey, message: null }];
+  const describe = async (running: TableSandbox): Promise<DefinitionOutline> =>
+    (await askWithRows<DefinitionOutline>(version, running, lines, new Map()))[0]!;
   if (sandbox !== undefined) return sandbox.outline ?? describe(sandbox);
   return (await version.carriedOutline()) ?? version.withProgram(describe);
 }

@@ -155,15 +155,17 @@ function hostRowsOf(linesOf: (read: RowRead) => readonly string[]): HostRows {
 function taskOf(
   { scope: { table, createdMs }, timeMs }: OpenedVersion,
   writer: string,
-  { key, message }: TableMessage,
+  lines: readonly TableMessage[],
 ): SequenceTask {
   const context = { table, writer, owners: [], createdMs, timeMs, separator };
   return {
     context: JSON.stringify(context).slice(1, -1),
     separator,
-    lines: [`[${checkedKey(key, null)},1,${checkedValue(message, key, null)}]`],
+    lines: lines.map(
+      ({ key, message }) => `[${checkedKey(key, null)},1,${checkedValue(message, key, null)}]`,
+    ),
     fuel: messageFuelMax,
-    limit: largeOrderLimits.fuel,
+    limit: largeOrderLimits.fuel * BigInt(lines.length),
     spare: { fuel: 0n, bytes: 0 },
   };
 }
@@ -182,37 +184,38 @@ async function runTask(
   throw new TableError('TABLE_NOT_RUN', `the program cannot run here: ${ran.reason}`);
 }
 
-function replyOf(key: string, { result, notes }: FinishedRun): unknown {
+function replyOf(key: string, { result, notes }: FinishedRun, at = 0): unknown {
   if (result.end !== 'done') throw callFailed(key, 'it reads too many rows', null);
-  const outcome = parseOutcome(result.outcomes[0]!);
+  const outcome = parseOutcome(result.outcomes[at]!);
   if (outcome.cause === null) return (outcome.reply as CallReply).reply;
   if (outcome.cause === 'refused') throw new RefusalError(key, readRefusal(outcome.reason));
-  throw callFailed(key, outcome.reason, notes[0]!.source);
+  throw callFailed(key, outcome.reason, notes[at]!.source);
 }
 
 /**
- * Runs a message in any program, as if the table had only some rows.
+ * Runs messages in any program, as if the table had only some rows, and returns their replies.
  * @param values - The JSON of each key.
- * @param written - Receives the JSON of each key that the message writes.
+ * @param written - Receives the JSON of each key that a message writes.
  */
 export async function askWithRows<Value>(
   version: OpenedVersion,
   sandbox: TableSandbox,
-  line: TableMessage,
+  lines: readonly TableMessage[],
   values: ReadonlyMap<string, string>,
   written?: Map<string, string>,
-): Promise<Value> {
+): Promise<Value[]> {
   const rows: HostRows = {
     ...hostRowsOf(() => []),
-    rows: (keys) => keys.map((key) => [values.get(key) ?? 'null', 0]),
     write: (changes) => {
       for (const [key, value] of changes) written?.set(key, value);
     },
   };
-  const task = taskOf(version, '0'.repeat(64), line);
-  const ran = await runTask(sandbox, task, rows);
+  const task = taskOf(version, '0'.repeat(64), lines);
+  // A sandbox process would otherwise wait for this one at each row.
+  const knownRows = [...values].map(([key, value]) => [key, [value, 0]] as const);
+  const ran = await runTask(sandbox, { ...task, knownRows }, rows);
   if (ran.result.end === 'done') rows.write(ran.result.changes);
-  return replyOf(line.key, ran) as Value;
+  return lines.map(({ key }, at) => replyOf(key, ran, at) as Value);
 }
 
 /**
@@ -226,7 +229,7 @@ export async function askSandbox(
   line: TableMessage,
   { writer, keyCountMax = transactLimits.keys, collections = {}, suppose }: SandboxQuestion,
 ): Promise<unknown> {
-  const task = taskOf(opened, writer, line);
+  const task = taskOf(opened, writer, [line]);
   const { rows, scoutingRows, isComplete, usedQueries, mayScout, fetchMissing } = lazyRows(
     opened,
     rowStandIns(collections),

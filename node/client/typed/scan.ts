@@ -1,18 +1,28 @@
 /** Reads all rows of one version, without keeping more than a few pages in memory. */
-import { trieVersion } from '../tables/read/trie-version.ts';
+import { hex } from '../../../protocol/bytes.ts';
+import { linesOfBytes } from '../../../protocol/table/row.ts';
+import { outlineQuery, pagesOfOutline } from '../../../protocol/table/trie/pages.ts';
+import { pageReader } from '../tables/read/trie-version.ts';
 import type { OpenedVersion } from './access.ts';
 
-/** Yields the stored lines of each page. All are checked against the version's root. */
-export async function* scanPages({
-  open,
-  editedPages,
-}: OpenedVersion): AsyncGenerator<readonly string[]> {
+/** `id` is the digest of the lines, so it names the same lines in every version. */
+export type ScannedPage = { readonly id?: string; readonly lines: readonly string[] };
+
+/**
+ * Yields the stored lines of each page. All are checked against the version's root.
+ * @param known - The lines of pages that need no download, by their ids.
+ */
+export async function* scanPages(
+  { open, editedPages }: OpenedVersion,
+  known: ReadonlyMap<string, readonly string[]> = new Map(),
+): AsyncGenerator<ScannedPage> {
   if (editedPages) return yield* editedPages();
-  const { pages, page } = await trieVersion(open);
-  const decoder = new TextDecoder();
-  for (let at = 0; at < pages.length; at++)
-    yield decoder
-      .decode(await page(at))
-      .split('\n')
-      .slice(0, -1);
+  const pages = pagesOfOutline(await open([outlineQuery]));
+  const page = pageReader(
+    open,
+    pages.filter(({ cid }) => !known.has(hex(cid))),
+  );
+  let readCount = 0;
+  for (const id of pages.map(({ cid }) => hex(cid)))
+    yield { id, lines: known.get(id) ?? linesOfBytes(await page(readCount++)) };
 }

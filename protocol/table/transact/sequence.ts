@@ -27,6 +27,8 @@ export type SequenceTerms = {
   readonly appliesUpdates?: boolean;
   /** Replaces the limit on keys in a client's query, which no validator runs. */
   readonly keyCountMax?: number;
+  /** The rows that a client's own run need not ask for. */
+  readonly knownRows?: readonly (readonly [key: string, row: StoredRow])[];
   /** What may still be spent on scouting. */
   readonly spare: TransactCost;
 };
@@ -99,7 +101,7 @@ export class Sequence {
   readonly #channel: RowChannel;
   readonly #call: SequenceCall;
   readonly #scout: Scout;
-  readonly #known = new Map<string, StoredRow>();
+  readonly #known: Map<string, StoredRow>;
   readonly #unsent = new Map<string, string>();
   readonly #rows: MessageRows = {
     row: (key) => this.#waitFor(() => this.#row(key)),
@@ -113,6 +115,7 @@ export class Sequence {
     call: SequenceCall,
   ) {
     this.#terms = terms;
+    this.#known = new Map(terms.knownRows);
     this.#messages = orders.flatMap((order) => order.lines.map((line) => ({ order, line })));
     this.#channel = channel;
     this.#call = call;

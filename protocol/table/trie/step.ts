@@ -141,6 +141,7 @@ function* stepEachRow(
   takeInboxes: (end: string | null) => Paced<RowInbox[]>,
 ): TableWork<void> {
   const { root, each } = step.round;
+  const forEach = [`[0,${each}]`];
   for (let from: string | null = span.from; from !== null; ) {
     const query = spanQuery(grains.rows, { from, to: span.to }, sliceRowCount);
     const view: TrieView = yield* openTrie(root, [query]);
@@ -148,7 +149,7 @@ function* stepEachRow(
     from = rows.length < sliceRowCount ? null : spanOf(rows.at(-1)!).to;
     const inboxes = yield* byPath(yield* takeInboxes(from ?? span.to));
     for (const { prefix: path, line } of rows) {
-      const messages = [`[0,${each}]`].concat(inboxes.get(path)?.messages ?? []);
+      const messages = forEach.concat(inboxes.get(path)?.messages ?? []);
       const found = view.find(path);
       inboxes.set(path, { path, key: textAt(line!), messages, found });
       if (isDue(levelWork * found.depth + messages.length)) yield pause;

@@ -103,6 +103,19 @@ test('rows and indexes end as if the new definition had written them', async () 
   expect(interruptions).toBeGreaterThan(0);
 });
 
+test.each(['e', '€'])(
+  'findings that exceed a reply are not lost, with ids of %s',
+  async (letter) => {
+    const indexes = { byTown, byEuros: { sort: (row: Untyped) => row.euros }, all: {} };
+    const indexed = define({ rows: { accounts: collection(Old, indexes) } });
+    const scene = await deploymentScene(indexed);
+    const value = { euros: 1, town: 'x' };
+    const rows = Array.from({ length: 200 }, (_, at) => ({ id: letter.repeat(45) + at, value }));
+    await scene.table.load(rows, { into: 'accounts' });
+    expect(await scene.plan(indexed)).toMatchObject({ steps: [], dangers: [] });
+  },
+);
+
 test('the plan names each step with its rows', async () => {
   const scene = await filled();
   expect((await scene.plan(moved)).steps).toEqual([

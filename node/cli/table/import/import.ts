@@ -24,7 +24,7 @@ import { type RowOutcome, type Trial, trialOf } from '../../../client/typed/impo
 import { isRecord } from '../../../definition/checks.ts';
 import type { IdPartType } from '../../../definition/types.ts';
 import type { InputFile } from '../../../program/input.ts';
-import type { TableRow } from '../../../verifier/tables/batch.ts';
+import type { Streamed, TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import type { RowFileOptions } from '../../../verifier/tables/tabular-file.ts';
 import {
@@ -39,7 +39,7 @@ import {
 } from './choose.ts';
 import { fieldsShownBy, matchFields } from './fields.ts';
 import { firstChoice, type ImportColumn, keyColumn } from './readings.ts';
-import { type ImportSource, openSource } from './source.ts';
+import { type ImportSource, openSource, readOnce } from './source.ts';
 import { type Survey, survey } from './survey.ts';
 
 type SurveyedFile = Survey & {
@@ -141,10 +141,7 @@ function exportTrial(runner: RowRunner, prepared: PreparedImport, trial: Trial):
 }
 
 /** Returns a function that reads the rows of the collection, with the readings that suit the schema. */
-async function fittedRows(
-  file: SurveyedFile,
-  trial: Trial,
-): Promise<() => AsyncIterable<GivenRow>> {
+async function fittedRows(file: SurveyedFile, trial: Trial): Promise<() => Streamed<GivenRow>> {
   const { source, prepared, isExport, sample, note } = file;
   const keyNames = isExport ? [] : source.keyNames;
   const rows = sample.map((row) => sourceRow(file, row)!);
@@ -181,7 +178,7 @@ async function fittedRows(
   for (const [name, { field, settle }] of columns)
     readers.set(name, { field, read: settle(attempt.choices.get(name) ?? firstChoice) });
   const readerOf = (name: string): FieldReader | undefined => readers.get(name);
-  return async function* () {
+  return readOnce(async function* () {
     for await (const found of source.rows()) {
       const row = sourceRow(file, found);
       if (row === null) continue;
@@ -190,7 +187,7 @@ async function fittedRows(
       const value = bare === null ? converted : bareValue(converted);
       yield isExport ? { key: id, value, line } : { id, value, line };
     }
-  };
+  });
 }
 
 /**

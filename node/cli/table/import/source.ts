@@ -5,7 +5,7 @@ import { lossCheck } from '../../../engines/reader/losses.ts';
 import { emptyString, unescapeCell } from '../../../engines/reader/rows.ts';
 import { isTemporal } from '../../../engines/reader/tally.ts';
 import type { InputFile } from '../../../program/input.ts';
-import type { TableRow } from '../../../verifier/tables/batch.ts';
+import type { Streamed, TableRow } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { jsonRowsIn, startOf } from '../../../verifier/tables/rows-file.ts';
 import { converterFor, type SourceColumn } from '../../../verifier/tables/stored-column.ts';
@@ -27,7 +27,7 @@ import {
 
 export type ImportSource = {
   /** The values are objects of cells, by column. In JSON, they can be anything. */
-  readonly rows: () => AsyncIterable<TableRow>;
+  readonly rows: () => Streamed<TableRow>;
   /** Empty if the file has pairs of a key and a value. The key of several columns is a JSON list. */
   readonly keyNames: readonly string[];
   /** Cells of one class have the same type, and are either all blank or all not. */
@@ -35,13 +35,34 @@ export type ImportSource = {
   readonly column: (name: string, isExport: boolean) => Promise<ImportColumn>;
 };
 
+/** The length of the JSON of the rows that are kept in memory, which take several times as much there. */
+const keptLengthMax = 2 ** 23;
+
+/** An import passes over its rows several times. They are read only once, unless there are too many to keep. */
+export function readOnce<Row>(open: () => AsyncIterable<Row>): () => Streamed<Row> {
+  let kept: Row[] | undefined;
+  let length = 0;
+  async function* keeping(): AsyncGenerator<Row> {
+    const rows: Row[] = [];
+    for await (const row of open()) {
+      if (length <= keptLengthMax) {
+        rows.push(row);
+        length += JSON.stringify(row).length;
+      }
+      yield row;
+    }
+    if (length <= keptLengthMax) kept = rows;
+  }
+  return () => kept ?? keeping();
+}
+
 /** The digits of a whole number are the only spelling that a typed value is sure to have. */
 const digitsOf = (value: unknown): unknown => (Number.isSafeInteger(value) ? `${value}` : value);
 
 function jsonSource(file: InputFile, options: RowFileOptions): ImportSource {
   const cells = { read: (cell: unknown) => cell, written: digitsOf, mayBeBlank: isBlank };
   return {
-    rows: () => jsonRowsIn(file, options),
+    rows: readOnce(() => jsonRowsIn(file, options)),
     keyNames: options.key === undefined ? [] : keyNamesOf(options),
     classOf: (cell) => (isBlank(cell) ? `${cell}` : typeof cell),
     column: async (field) =>
@@ -144,7 +165,7 @@ export async function openSource(
   if (opened === null) return null;
   const { names, columns, keys, read } = opened;
   return {
-    rows: () => read((_, cell) => cell),
+    rows: readOnce(() => read((_, cell) => cell)),
     keyNames: keys.map((index) => names[index]!),
     classOf: (cell) =>
       mayBeBlank(columns[keys[0]!]!, cell as string)

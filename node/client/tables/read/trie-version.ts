@@ -127,11 +127,8 @@ function requestsOf(pages: readonly TablePage[]): readonly (readonly number[])[]
   });
 }
 
-export async function trieVersion(open: TrieOpener): Promise<OpenedPages> {
-  const outline = await open([outlineQuery]);
-  const { separator } = outline;
-  const pages = pagesOfOutline(outline);
-  const stubs = outline.pieces(outlineQuery);
+/** Returns the function that reads the page at an index. The pages need not be all of their version. */
+export function pageReader(open: TrieOpener, pages: readonly TablePage[]): OpenedPages['page'] {
   const requests = requestsOf(pages);
   const fetched = recent<{ lines?: Promise<readonly Uint8Array[]> }>(cachedRequestCount);
   const fetchPages = async (indexes: readonly number[]): Promise<readonly Uint8Array[]> => {
@@ -149,6 +146,24 @@ export async function trieVersion(open: TrieOpener): Promise<OpenedPages> {
     });
     return request.lines;
   };
+  return async (index) => {
+    const indexes = requests[index]!;
+    const lines = linesOf(indexes);
+    // The node prepares the next answers while this one is hashed. Their failures are thrown later.
+    let next = index === indexes[0] && index > 0 ? requests[indexes.at(-1)! + 1] : undefined;
+    for (let count = 0; next !== undefined && count < aheadRequestCount; count++) {
+      linesOf(next).catch(() => undefined);
+      next = requests[next.at(-1)! + 1];
+    }
+    return (await lines)[index - indexes[0]!]!;
+  };
+}
+
+export async function trieVersion(open: TrieOpener): Promise<OpenedPages> {
+  const outline = await open([outlineQuery]);
+  const { separator } = outline;
+  const pages = pagesOfOutline(outline);
+  const stubs = outline.pieces(outlineQuery);
   return {
     ...trieRows(open),
     pages,
@@ -169,16 +184,6 @@ export async function trieVersion(open: TrieOpener): Promise<OpenedPages> {
       }
       return -1;
     },
-    page: async (index) => {
-      const indexes = requests[index]!;
-      const lines = linesOf(indexes);
-      // The node prepares the next answers while this one is hashed. Their failures are thrown later.
-      let next = index === indexes[0] && index > 0 ? requests[indexes.at(-1)! + 1] : undefined;
-      for (let count = 0; next !== undefined && count < aheadRequestCount; count++) {
-        linesOf(next).catch(() => undefined);
-        next = requests[next.at(-1)! + 1];
-      }
-      return (await lines)[index - indexes[0]!]!;
-    },
+    page: pageReader(open, pages),
   };
 }

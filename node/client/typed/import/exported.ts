@@ -31,7 +31,7 @@ const keysPerMessage = 64;
 const migratedRowCount = 4_096;
 
 /** Runs a built-in operation on a table that has only these rows. */
-function runOn<Reply>(
+async function runOn<Reply>(
   { version, sandbox }: RowRunner,
   operation: string,
   rows: readonly TableRow[],
@@ -43,7 +43,7 @@ function runOn<Reply>(
     values.set(key, checkedValue(value, key, line));
   }
   const line = { key: operation, message: rows.map(({ key }) => key) };
-  return askWithRows(version, sandbox, line, values, written);
+  return (await askWithRows<Reply>(version, sandbox, [line], values, written))[0]!;
 }
 
 /** Divides rows that exceed a limit together, or that conflict. The check reports a conflict with its lines. */
