@@ -74,6 +74,8 @@ export class WriteQueue implements TableWriter {
   readonly #running = { all: 0, partial: 0, trial: 0, check: 0, places: 0 };
   readonly #waiting = { ready: [] as (() => void)[], close: [] as (() => void)[] };
   #isScheduled = false;
+  /** Whether the last applied order had several messages, whose callers may all send again. */
+  #wasShared = false;
   #isClosed = false;
 
   constructor(deps: WriterDeps, packer: CallPacker) {
@@ -86,7 +88,7 @@ export class WriteQueue implements TableWriter {
       if (this.#isClosed) throw new TableError('TABLE_WRITER_CLOSED', 'the writer was closed');
       const { message, ended } = queuedMessage(this.#deps, given, options, this.#now());
       this.#queue.push(message);
-      this.#schedule();
+      this.#schedule(this.#wasShared);
       return ended;
     } catch (error) {
       return Promise.reject(writeError(error, false));
@@ -109,9 +111,13 @@ export class WriteQueue implements TableWriter {
     return new Promise((resolve) => this.#waiting[event].push(resolve));
   }
 
-  /** Calls that are made together go into one order. */
-  #schedule(): void {
-    if (!this.#isScheduled) queueMicrotask(() => this.#pump());
+  /**
+   * Calls that are made together go into one order. Concurrent callers may each first await something, such as a
+   * signature, so their order waits for the end of the event loop's turn. A web page has only slow timers for that.
+   */
+  #schedule(awaitsTurn = false): void {
+    const defer = (awaitsTurn && globalThis.setImmediate) || queueMicrotask;
+    if (!this.#isScheduled) defer(() => this.#pump());
     this.#isScheduled = true;
   }
 
@@ -224,6 +230,7 @@ export class WriteQueue implements TableWriter {
     const pack = this.#packer.withFuel({ ...given, messages }, bytes.length);
     const result = await this.#sendOrder(pack, bytes);
     if (result.kind === 'applied') {
+      this.#wasShared = messages.length > 1;
       this.#packer.succeeded(pack, result.value.messages);
       return report(this.#deps, messages, result.value);
     }

@@ -2,7 +2,7 @@
 // Method: a model of a table behind the writer, and a clock that the test moves.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { abortable } from '../../../../node/base/async.ts';
+import { abortable, immediate } from '../../../../node/base/async.ts';
 import { transactionFuel } from '../../../../node/base/defaults.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
 import { declaredFuel, fuelForTransactions } from '../../../../node/client/tables/calls/size.ts';
@@ -56,6 +56,16 @@ test('learns how many transactions fit, and gives each caller its own reply', as
   }
   expect(failures[0]).toBeGreaterThan(0);
   expect(failures[5]! - failures[4]!).toBeLessThanOrEqual(1);
+});
+
+test('concurrent callers that each await an event of their own share one order', async () => {
+  const { writer } = modelTable();
+  const keys = Array.from({ length: 50 }, (_, at) => `k${at}`);
+  await Promise.all(keys.map((key) => writer.send(done(key))));
+  const outcomes = await Promise.all(
+    keys.map((key) => immediate().then(() => writer.send(done(key)))),
+  );
+  expect(outcomes.map(({ line }) => line)).toEqual(keys.map((_, at) => at + 1));
 });
 
 test('only a failed message waits for its source line, and its deadline then ends only that wait', async () => {
