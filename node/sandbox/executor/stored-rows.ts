@@ -84,7 +84,8 @@ function overlayOf(sent: SentGroup, separator: string | null, step: () => void):
     });
     table.group = {
       id: sent.groupId,
-      overlay: new TrieOverlay(view.root, null, view),
+      // Only fetching and writing need the root, which would take a hash for each bucket.
+      overlay: new TrieOverlay(new Uint8Array(), null, view),
       changeCount: 0,
     };
   }
