@@ -150,7 +150,8 @@ export function renewInstances(
   let kept: RunningInstance | null = null;
   let restore: (() => void) | undefined;
   let initial: { bytes: number; memory: Uint8Array; globals: (number | bigint)[] } | undefined;
-  const globalOf = ({ exports }: RunningInstance, name: string): Global => exports[name] as Global;
+  /** Looked up once, because a lookup by a computed name makes V8 discard its callers' code again and again. */
+  let mutable: readonly Global[] = [];
   renewals.set(module, {
     take: () => {
       const instance = kept;
@@ -158,17 +159,17 @@ export function renewInstances(
       kept = null;
       restore ??= restorer(instance, initial.memory);
       restore();
-      for (const [at, name] of globals.entries())
-        globalOf(instance, name).value = initial.globals[at]!;
+      for (const [at, global] of mutable.entries()) global.value = initial.globals[at]!;
       return instance;
     },
     begun: (instance) => {
       restore = undefined;
+      mutable = globals.map((name) => instance.exports[name] as Global);
       const memory = memoryBytes(instance);
       initial ??= {
         bytes: memory.length,
         memory: memory.slice(0, 1 + memory.findLastIndex((byte) => byte !== 0)),
-        globals: globals.map((name) => globalOf(instance, name).value),
+        globals: mutable.map(({ value }) => value),
       };
     },
     keep: (instance) => {

@@ -160,10 +160,10 @@ function withInstance<T>(
     try {
       fuel.value = fuelLeft;
       depth.value = depthLimit;
-      const result = use(instance);
-      isKept = renewalOf(module)?.keep(instance) ?? false;
-      return result;
+      return use(instance);
     } finally {
+      // A reset undoes whatever a call has done, even if it was interrupted.
+      isKept = renewalOf(module)?.keep(instance) ?? false;
       bytes = memoryBytes(instance).length;
       const left = BigInt(fuel.value);
       usedFuel += fuelLeft - (left > 0n ? left : 0n);

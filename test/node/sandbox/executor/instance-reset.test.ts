@@ -78,7 +78,7 @@ describe('a reset instance', () => {
     expect(mapped(opened)).not.toEqual(first);
   });
 
-  test('is replaced by a new one after memory grows or a call traps', () => {
+  test('keeps nothing of a call that has grown its memory or has trapped', () => {
     const grows = program({
       anw_map: [...op.i32(1), ...op.grow, ...op.drop, ...store(2_000, [0x3f, 0]), ...answer],
     });
@@ -100,6 +100,7 @@ describe('a reset instance', () => {
     const trapping = openProgram(traps);
     for (let call = 0; call < 3; call++)
       expect(mapped(trapping)).toMatchObject({ ok: false, class: 'trap' });
+    expect(renewalOf(trapping.module)!.take()).not.toBeNull();
   });
 });
 
