@@ -147,8 +147,10 @@ class Node(Source):
                     raise
             time.sleep(RETRY_PAUSE_SECONDS)
 
-    def fetch(self, path: str, bytes_max: int, body: bytes | None = None) -> bytes:
-        return self._repeat(lambda timeout: self._exchange(path, bytes_max, body, timeout))
+    def fetch(
+        self, path: str, bytes_max: int, body: bytes | None = None, accept: str = ""
+    ) -> bytes:
+        return self._repeat(lambda timeout: self._exchange(path, bytes_max, body, accept, timeout))
 
     def _connect(self, ends: float) -> socket.socket:
         """Unlike `socket.create_connection`, it leaves time for each address of the host."""
@@ -175,7 +177,9 @@ class Node(Source):
             return self._tls.wrap_socket(opened, server_hostname=self._address[0])
         raise failure
 
-    def _exchange(self, path: str, bytes_max: int, body: bytes | None, timeout: float) -> bytes:
+    def _exchange(
+        self, path: str, bytes_max: int, body: bytes | None, accept: str, timeout: float
+    ) -> bytes:
         ends = time.monotonic() + timeout
         connection = (
             HTTPConnection(*self._address)
@@ -185,6 +189,8 @@ class Node(Source):
         headers = self._headers | (
             {"Content-Type": "application/vnd.ipld.dag-cbor"} if body else {}
         )
+        if accept:
+            headers["Accept"] = accept
         watchdog = None
         try:
             connection.sock = self._connect(ends)

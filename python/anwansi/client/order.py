@@ -64,16 +64,20 @@ class Order:
 
     def _send(self) -> Entry:
         """Follows the table to a new program, as long as no order has been accepted."""
-        for _ in range(RESEND_COUNT_MAX):
+        for number in range(RESEND_COUNT_MAX):
+            transaction = None
             try:
-                return self._bid(self._new_transaction())
-            except AnwansiError as error:
-                if error.code != "TABLE_OTHER_PROGRAM":
+                return self._bid(transaction := self._new_transaction(may_reuse=number == 0))
+            except (ApiError, TableError) as error:
+                # A refusal may be due to an outdated basis, so only one with a fresh basis counts.
+                is_reused = transaction is not None and transaction.is_reused
+                is_outdated = is_reused and error.code != "TABLE_WRITE_TIMEOUT"
+                if error.code != "TABLE_OTHER_PROGRAM" and not is_outdated:
                     raise
         return self._bid(self._new_transaction())
 
-    def _new_transaction(self) -> Transaction:
-        transaction = Transaction(self.write, self.tag)
+    def _new_transaction(self, may_reuse: bool = False) -> Transaction:
+        transaction = Transaction(self.write, self.tag, may_reuse)
         if transaction.latest_ms >= self.until_ms:
             reason = "the time in which this id is safe has passed, and its outcome was not found"
             raise TableError("TABLE_FATE_UNKNOWN", reason)
@@ -104,7 +108,10 @@ class Order:
                 # After any other refusal, an earlier bid may still be ordered until it expires.
                 if refusal and refusal.code == "TABLE_OTHER_PROGRAM":
                     raise refusal
-        self.is_repeated = not any(map(self._is_ordered, self.bids))
+        may_have_others = self.write.bases is None
+        self.is_repeated = may_have_others and not any(map(self._is_ordered, self.bids))
+        if found.value.record.outcome.kind == "done":
+            transaction.keep_basis(found)
         return found
 
     def _submit(self, transaction: Transaction) -> AnwansiError | None:
@@ -130,7 +137,9 @@ class Order:
         return True
 
     def _await_receipt(self) -> Entry | Literal["waiting", "unknown"]:
-        return self.write.reader.await_receipt(self.write.account.public_key, self.tag)
+        return self.write.reader.await_receipt(
+            self.write.account.public_key, self.tag, with_outcomes=self.write.bases is not None
+        )
 
     def _fate(self, earliest_ms: int, latest_ms: int) -> Entry | Literal["open", "absent"]:
         """An absent entry may have been removed, unless all removed outcomes are older (Z73)."""

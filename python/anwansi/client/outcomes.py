@@ -1,6 +1,7 @@
 """Turns the receipt of an order into the verified outcome of each message."""
 
 import json
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -56,7 +57,7 @@ def result_of(reader: Reader, batch: Batch, receipt: Entry, repeated: bool) -> A
     record = receipt.value.record
     source = reader.node.retrying(FETCH_SECONDS)
     try:
-        outcomes = source.ask(lambda node: _fetch_outcomes(node, reader, batch, receipt.value))
+        outcomes = source.ask(lambda node: _fetch_outcomes(node, reader, batch, receipt))
     except AnwansiError:
         outcomes = None
     return Applied(record.version + 1, outcomes, repeated, receipt.proof)
@@ -70,24 +71,31 @@ def failure_of(receipt: Entry) -> TableError:
     return error
 
 
-def _fetch_outcomes(node: Node, reader: Reader, batch: Batch, order: Any) -> list[Outcome] | None:
-    record, root = order.record, getattr(order, "outcomes", None)
+def _fetch_outcomes(node: Node, reader: Reader, batch: Batch, end: Entry) -> list[Outcome] | None:
+    record, root = end.value.record, getattr(end.value, "outcomes", None)
     path = f"orders/{record.writer.hex()}/{record.tag}"
     if root is not None:
-        try:
-            given = OUTCOMES.read(reader.fetch(node, f"{path}/outcomes", OUTCOMES.bytes_max))
-        except Refused:
-            raise wrong_answer("outcomes that cannot be read") from None
-        lines, ends = _lines(batch.lines), _lines(given.outcomes)
-        if len(ends) != len(lines) or outcome_root(lines, ends) != root:
-            raise wrong_answer("outcomes that do not match the receipt")
-        return list(map(_transaction_outcome, batch.keys, lines, ends))
+        with suppress(TableError):
+            return _proved_outcomes(end.unverified_outcomes, batch, root)
+        body = reader.fetch(node, f"{path}/outcomes", OUTCOMES.bytes_max)
+        return _proved_outcomes(body, batch, root)
     refusals = b""
     if record.refusals is not None:
         refusals = reader.fetch(node, f"{path}/refusals", REFUSAL_BYTES_MAX)
         if blob_cid(refusals) != record.refusals:
             raise wrong_answer("refusals that do not match the receipt")
     return step_outcomes(batch.keys, refusals)
+
+
+def _proved_outcomes(body: bytes, batch: Batch, root: bytes) -> list[Outcome]:
+    try:
+        given = OUTCOMES.read(body)
+    except Refused:
+        raise wrong_answer("outcomes that cannot be read") from None
+    lines, ends = _lines(batch.lines), _lines(given.outcomes)
+    if len(ends) != len(lines) or outcome_root(lines, ends) != root:
+        raise wrong_answer("outcomes that do not match the receipt")
+    return list(map(_transaction_outcome, batch.keys, lines, ends))
 
 
 def _transaction_outcome(key: str, line: bytes, outcome: bytes) -> Outcome:

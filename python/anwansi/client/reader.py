@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, Self
 from urllib.parse import quote
@@ -9,7 +10,8 @@ from urllib.parse import quote
 from ..checker.audit import StateProof, Untold, audited
 from ..checker.proofs import uint64
 from ..checker.table import audited_table, checked_policy, proved_entry
-from ..checker.values import types
+from ..checker.values import Refused, Type, struct, types
+from ..checker.values import data as data_of
 from ..errors import AnwansiError
 from ..signatures import signed_by
 from .block_age import BlockAges
@@ -18,6 +20,13 @@ from .node import BEHIND_CODE, Node, Source, staleness
 from .programs import Installed, fetch_installed
 
 ORDER_WAIT_SECONDS = 10
+# A receipt with the outcomes of its order, which saves a request.
+RESULT_TYPES = "application/vnd.anwansi.order-result+cbor, application/vnd.ipld.dag-cbor"
+RECEIPT_BYTES_MAX = types["table proof"].bytes_max
+RESULT = Type(
+    struct(receipt=data_of(RECEIPT_BYTES_MAX, 0), outcomes=data_of(2**18, 0)),
+    RECEIPT_BYTES_MAX + 2**19,
+)
 CODE_OF_CHECK = {
     "network": "AUDIT_OTHER_NETWORK",
     "finality": "AUDIT_CERTIFICATE",
@@ -36,6 +45,8 @@ class Entry:
     value: Any
     state: Any
     proof: bytes
+    # What the node has attached to a receipt.
+    unverified_outcomes: bytes = b""
 
     @property
     def time_ms(self) -> int:
@@ -148,22 +159,29 @@ class Reader:
     def order_key(self, writer: bytes, tag: int) -> bytes:
         return b"order/" + self.table + writer + bytes(uint64(tag))
 
-    def await_receipt(self, writer: bytes, tag: int) -> Entry | Literal["waiting", "unknown"]:
+    def await_receipt(
+        self, writer: bytes, tag: int, with_outcomes: bool = False
+    ) -> Entry | Literal["waiting", "unknown"]:
         """Waits a while for an order to end. The two strings are only the node's claims."""
-        return self.node.ask(lambda node: self._receipt_from(node, writer, tag))
+        return self.node.ask(lambda node: self._receipt_from(node, writer, tag, with_outcomes))
 
     def _receipt_from(
-        self, node: Node, writer: bytes, tag: int
+        self, node: Node, writer: bytes, tag: int, with_outcomes: bool
     ) -> Entry | Literal["waiting", "unknown"]:
         wait_ms = int(1_000 * min(ORDER_WAIT_SECONDS, node.timeout / 2))
         path = f"/v1/tables/{self.table.hex()}/orders/{writer.hex()}/{tag}?waitMs={wait_ms}"
         try:
-            data = node.fetch(path, types["table proof"].bytes_max)
+            body = node.fetch(path, RESULT.bytes_max, accept=RESULT_TYPES if with_outcomes else "")
         except ApiError as error:
             if error.status == 404:
                 return "unknown"
             raise
-        return self.receipt(writer, tag, data) if data else "waiting"
+        # A receipt begins with a string, so it is never read as a result.
+        with suppress(Refused):
+            result = RESULT.read(body)
+            receipt = self.receipt(writer, tag, result.receipt)
+            return replace(receipt, unverified_outcomes=result.outcomes)
+        return self.receipt(writer, tag, body) if body else "waiting"
 
     def receipt(self, writer: bytes, tag: int, data: bytes) -> Entry:
         proof = self._table_proof(data, self.order_key(writer, tag))

@@ -3,6 +3,7 @@
 import re
 import secrets
 import time
+from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -30,7 +31,7 @@ from .outcomes import Applied
 from .programs import entries_of, fetch_program, is_definition
 from .ranges import read_range
 from .reader import Entry, Reader, status_or_empty
-from .transaction import MESSAGE_FUEL_MAX, Write
+from .transaction import MESSAGE_FUEL_MAX, Basis, Write
 from .versions import no_definition, open_latest
 
 ID_BYTES_MAX = 200
@@ -151,6 +152,7 @@ class Table:
             client._node, client._trust.checkpoint, client._network, address, client._ages
         )
         self._programs: dict[bytes, tuple[str, ...]] = {}
+        self._bases: deque[Basis] = deque(maxlen=1)
         self._has_definition = False
 
     def get(self, key: str, *, allow_other_rows: bool = False) -> Row:
@@ -259,10 +261,12 @@ class Table:
             line = Message(key=checked_name(name), message={**given, **once})
             self._check_definition(self._reader.retrying(timeout))
             # Each attempt is a new order, or a retry would get an earlier refusal again.
-            order_id = secrets.token_hex(16)
-            return reply_of(
-                name, self.apply([line], id=order_id, fuel=fuel, timeout=timeout, entry="transact")
-            )
+            batch, reader = encode_batch([line]), self._reader.retrying(timeout)
+            _check_whole("fuel", fuel, 1, MESSAGE_FUEL_MAX)
+            terms = ("transact", fuel, None, None, self._programs, self._bases)
+            write = Write(reader, self._client._own_account(), batch, *terms)
+            order = IdWrite(write, secrets.token_hex(16), None)
+            return reply_of(name, order.apply(is_dev=self._client._is_dev))
         except AnwansiError as error:
             # This attempt proves nothing about others with its id.
             error.may_be_applied |= id is not None

@@ -4,7 +4,9 @@ import secrets
 import threading
 import time
 import warnings
-from dataclasses import dataclass
+from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from typing import Any
 
 from ..checker.orders import places_and_fee
@@ -27,6 +29,8 @@ LIFE_MS = 30_000
 # The numbers of the action `table`, and of its change `order`.
 TABLE_ACTION, ORDER_CHANGE = 8, 6
 SPACE_WARNING_SECONDS = 3_600
+# For how long a basis is reused: after the last receipt, and after it was read.
+IDLE_SECONDS, BASIS_SECONDS = 2, 60
 
 # For each network, because a back end may make a client for each request.
 _next_space_warning: dict[bytes, float] = {}
@@ -34,8 +38,23 @@ _space_lock = threading.Lock()
 
 
 @dataclass(frozen=True)
+class Basis:
+    """What an order was signed on. Its receipt gives the chain time for the next order."""
+
+    head: Entry
+    status: dict[str, Any]
+    tokens: int
+    read_at: float
+    time_ms: int
+    reused_until: float = 0
+
+
+@dataclass(frozen=True)
 class Write:
-    """What one call asks for. `programs` has the known entry points, and is shared by all calls."""
+    """What one call asks for. `programs` has the known entry points, and is shared by all calls.
+
+    `bases` is set for the call of a definition, whose order has an id that no other call uses.
+    """
 
     reader: Reader
     account: Signer
@@ -45,6 +64,7 @@ class Write:
     budget: int | None
     expected: int | None
     programs: dict[bytes, tuple[str, ...]]
+    bases: deque[Basis] | None = None
 
 
 def has_format_2(head: Any) -> bool:
@@ -54,26 +74,39 @@ def has_format_2(head: Any) -> bool:
 class Transaction:
     """The bids of a transaction share a nonce and a deadline, so at most one is paid."""
 
-    def __init__(self, write: Write, tag: int) -> None:
+    def __init__(self, write: Write, tag: int, may_reuse: bool = False) -> None:
         self.write, reader = write, write.reader
-        head = reader.head()
+        began = time.monotonic()
+        known = _recent_basis(write) if may_reuse else None
+        self.is_reused = known is not None
+        head = known.head if known else reader.head()
         _check_accepted(write, head.value)
         genesis = head.state.genesis
         unit = max(1, getattr(genesis, "leastFee", 0)) if genesis.contracts == "fees" else 0
         fuel, *large = _fuel_fields(write, head)
-        budget = _budget(write, head, unit, large[0] if large else None)
+        budget, tokens = _budget(write, head, unit, large[0] if large else None, known)
         fields = [tag, write.batch.lines, fuel, ROUND_COUNT_MAX, head.value.program, write.expected]
         self.actions = [[TABLE_ACTION, [[ORDER_CHANGE, [reader.table, *fields, budget, *large]]]]]
-        status = current_status(reader.node)
+        status = known.status if known else current_status(reader.node)
+        self._basis = known or Basis(
+            head, status, tokens, began, number_in(status, "final", "timeMs")
+        )
         warn_about_space(reader.network, status)
         self._signatures: dict[int, bytes] = {}
         self.nonce = secrets.randbits(64)
-        self.latest_ms = number_in(status, "final", "timeMs") + LIFE_MS
+        self.latest_ms = self._basis.time_ms + LIFE_MS
         # A transaction pays for each started 500 of its weight (F21). The limit is the library's.
         self.parts = -(-(330 + len(write.batch.lines) // 16) // 500)
         self.limit = 1_024 * self.parts * unit
         self.price = min(self.parts * number_in(status, "transactionPrice"), self.limit)
         self.price_max = min(8 * self.price, self.limit)
+
+    def keep_basis(self, receipt: Entry) -> None:
+        """Lets a call that follows this successful one sign without reading anything."""
+        if self.write.bases is not None and "catchUp" not in self._basis.status:
+            until = min(time.monotonic() + IDLE_SECONDS, self._basis.read_at + BASIS_SECONDS)
+            kept = replace(self._basis, time_ms=receipt.time_ms, reused_until=until)
+            self.write.bases.append(kept)
 
     def raise_price(self) -> None:
         quoted = self.parts * number_in(_account_view(self.write), "entryPrice")
@@ -89,6 +122,14 @@ class Transaction:
             content = message("transaction", network, encode(transaction))
             self._signatures[self.price] = account.sign(content)
         return bytes(encode([transaction, self._signatures[self.price]]))
+
+
+def _recent_basis(write: Write) -> Basis | None:
+    """Takes the basis away, so that it is used again only after another success."""
+    with suppress(IndexError):
+        if write.bases and (basis := write.bases.pop()).reused_until > time.monotonic():
+            return basis
+    return None
 
 
 def warn_about_space(network: bytes, status: dict[str, Any]) -> None:
@@ -152,8 +193,13 @@ def _fuel_fields(write: Write, head: Entry) -> list[int]:
     return [fuel or MESSAGE_FUEL_MAX, min(declared, LARGE_FUEL_MAX)]
 
 
-def _budget(write: Write, head: Entry, unit: int, fuel_max: int | None) -> int:
-    """Enough for all that the order may use (Z65), but at most half of the spare tokens."""
+def _budget(
+    write: Write, head: Entry, unit: int, fuel_max: int | None, known: Basis | None
+) -> tuple[int, int]:
+    """Enough for all that the order may use (Z65), but at most half of the spare tokens.
+
+    Also returns the account's tokens.
+    """
     size = len(write.batch.lines)
 
     def charge(fuel: int, growth: int) -> int:
@@ -166,7 +212,9 @@ def _budget(write: Write, head: Entry, unit: int, fuel_max: int | None) -> int:
     if write.budget is not None:
         least = ample = write.budget
     needed = least + places_and_fee(size, fuel_max is not None, unit)[1] + 256 * unit
-    tokens = number_in(_account_view(write, needed), "tokens")
+    tokens = known.tokens if known else 0
+    if tokens < needed or known is None:
+        tokens = number_in(_account_view(write, needed), "tokens")
     if tokens < needed:
         raise TableError("TRANSACTION_TOKENS", f"the account has {tokens} tokens, needs {needed}")
-    return min(ample, least + (tokens - needed) // 2)
+    return min(ample, least + (tokens - needed) // 2), tokens

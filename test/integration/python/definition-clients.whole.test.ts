@@ -339,6 +339,29 @@ describe.skipIf(lacksPython)('Python', () => {
     expect(await Promise.all([echo({}), echo({ input: null })])).toEqual([20, null]);
   });
 
+  test('makes two requests for a call that follows another, and reads again after a refusal', async () => {
+    const paths: string[] = [];
+    let refusalCount = 0;
+    const python = pythonTable(
+      await proxied((path, _, request) => {
+        paths.push(path.split('/')[2]!.replace(/\?.*/, ''));
+        if (path.includes('/orders/'))
+          return fetch(site.url + path, { headers: { accept: request!.accept! } });
+        if (!path.endsWith('/transactions') || refusalCount-- <= 0) return undefined;
+        return Response.json({ code: 'TRANSACTION_TOKENS' }, { status: 422 });
+      }),
+    );
+    const pathsOfCall = async (): Promise<string[]> => {
+      await python('call', { name: 'echo' });
+      return paths.splice(0);
+    };
+    await pathsOfCall();
+    expect(await pathsOfCall()).toEqual(['transactions', 'tables']);
+    refusalCount = 1;
+    const reads = ['state', 'accounts', 'status'];
+    expect(await pathsOfCall()).toEqual(['transactions', ...reads, 'transactions', 'tables']);
+  });
+
   test('shares ids with JavaScript, and tells refusals from failures and unknown fates', async () => {
     const python = pythonTable();
     const input = { note: noteOf(2), id: 'é😀' };

@@ -59,7 +59,11 @@ export function pythonClient({ call }: PythonDriver): ComparedClient {
 export type NodeLie = (
   path: string,
   forward: (path?: string) => Promise<Response>,
-  request?: { readonly authorization: string | undefined; readonly body: Uint8Array },
+  request?: {
+    readonly authorization: string | undefined;
+    readonly accept?: string | undefined;
+    readonly body: Uint8Array;
+  },
 ) => Promise<Response | 'hang up' | undefined> | Response | undefined;
 
 export function lyingProxy(url: string, lies: readonly NodeLie[]): Promise<ScriptedServer> {
@@ -71,6 +75,7 @@ export function lyingProxy(url: string, lies: readonly NodeLie[]): Promise<Scrip
     for (const lie of lies) {
       const answer = await lie(request.url!, forward, {
         authorization: request.headers.authorization,
+        accept: request.headers.accept,
         body,
       });
       if (answer !== undefined) return answer;
