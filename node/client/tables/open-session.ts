@@ -1,9 +1,9 @@
 /** Opens the session that all operations on the tables of one network share. */
 import { seedOf } from '../../../protocol/crypto/signature.ts';
-import type { CryptoSuite, SeatKeys } from '../../../protocol/crypto/suite.ts';
+import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { recent } from '../../../protocol/lru.ts';
-import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { devAccountSeed, type KeysOf } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { sharedSignal } from '../../base/async.ts';
@@ -23,7 +23,7 @@ const orderBasisCountMax = 64;
 const programCountMax = 16;
 
 /** The fastest implementations that this computer has. */
-type HostCrypto = { readonly suite: CryptoSuite; readonly keysOf: (seed: Uint8Array) => SeatKeys };
+type HostCrypto = { readonly suite: CryptoSuite; readonly keysOf: KeysOf };
 
 export async function sessionOn(
   options: TablesOptions & Pick<TableSession, 'executor'>,

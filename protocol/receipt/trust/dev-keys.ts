@@ -28,6 +28,9 @@ export function devAccountSeed(index: number): Digest {
   return hash('dev', 'account', index);
 }
 
+/** A faster implementation of `portableKeys`. */
+export type KeysOf = (seed: Uint8Array) => SeatKeys;
+
 const keys = new Map<number, SeatKeys>();
 const seats = new Map<number, Seat>();
 
@@ -44,15 +47,13 @@ export function devSeat(index: number): Seat {
 }
 
 /** @param keysOf - Used if the seat is not known yet. */
-export function seatWith(index: number, keysOf: DevNetwork['keysOf']): Seat {
-  let seat = seats.get(index);
-  if (seat === undefined) {
+export function seatWith(index: number, keysOf: KeysOf | undefined): Seat {
+  if (!seats.has(index)) {
     const held = keysOf?.(devSeatSeed(index)) ?? devSeatKeys(index);
     const { publicKey, vrfPublicKey } = held;
-    seat = { publicKey, vrfPublicKey, possession: vrfPossession(held) };
-    seats.set(index, seat);
+    seats.set(index, { publicKey, vrfPublicKey, possession: vrfPossession(held) });
   }
-  return seat;
+  return seats.get(index)!;
 }
 
 /** The keys of a dev account, which has tokens in every development network. */
@@ -69,8 +70,7 @@ export type DevNetwork = {
   readonly timeMs: number;
   /** Version of the rules; defaults to 1. */
   readonly version?: number;
-  /** A faster implementation of `portableKeys`. */
-  readonly keysOf?: (seed: Uint8Array) => SeatKeys;
+  readonly keysOf?: KeysOf;
 };
 
 /** The genesis of a development network. @see spec/protocol/receipt.md V2 */

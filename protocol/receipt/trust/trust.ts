@@ -34,7 +34,7 @@ import {
 import { compare, one, parseDecimal, type Ratio } from '../../ratio.ts';
 import { votesNeeded } from '../../sampling/plan.ts';
 import { TrustError } from '../error.ts';
-import { type DevNetwork, devSeatCountMax, seatWith } from './dev-keys.ts';
+import { devSeatCountMax, type KeysOf, seatWith } from './dev-keys.ts';
 import { genesisHeader } from './genesis-header.ts';
 
 /** The weakest job that a reader accepts. */
@@ -99,10 +99,7 @@ export function checkpointOf(genesis: Genesis, policy: Policy): Checkpoint {
 }
 
 /** Whether a genesis is that of a development network. @see spec/protocol/receipt.md V12 */
-export function isDevGenesis(
-  { seats }: Pick<Genesis, 'seats'>,
-  keysOf?: DevNetwork['keysOf'],
-): boolean {
+export function isDevGenesis({ seats }: Pick<Genesis, 'seats'>, keysOf?: KeysOf): boolean {
   if (seats.length > devSeatCountMax) return false;
   return seats.every((seat, index) => sameSeat(seat, seatWith(index, keysOf)));
 }

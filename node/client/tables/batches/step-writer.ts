@@ -30,7 +30,7 @@ import { CountSearch, declaredFuel, rememberedCount } from '../calls/size.ts';
 import { checkCall } from '../options.ts';
 import { hasLargeOrders } from '../order/basis.ts';
 import { checkDeadline } from '../order/deadline.ts';
-import { resendCountMax, tableWideCodes, tooLargeCodes } from '../order/retry.ts';
+import { tableWideCodes, tooLargeCodes } from '../order/retry.ts';
 import type { MessageOutcomes } from '../read/outcomes.ts';
 import type { TableSession } from '../session.ts';
 import type { TableWriter } from '../writer-types.ts';
@@ -69,10 +69,13 @@ export function writerDeps(
   checkTerms({ entry, fuel });
   const shared = { program, entry, fuel, bulkSlots: semaphore(1) };
   const basis = () => session.orderBases.get(hex(table));
+  const calls = callDeps(session, table, { program, fuel });
+  // Without a chosen entry point, an order follows the table from a step to transactions and back.
+  const send: WriterDeps['send'] = (bytes, count, pack) =>
+    applyPack(session, table, { bytes, count, lineOf: (line) => line }, { ...shared, pack });
   return {
-    ...callDeps(session, table, { program }),
-    send: (bytes, count, pack) =>
-      applyPack(session, table, { bytes, count, lineOf: (line) => line }, { ...shared, pack }),
+    ...calls,
+    send: entry === 'transact' ? calls.send : send,
     deadline: { timeoutMs, signal: signal && sharedSignal(signal) },
     isLarge: () => hasLargeOrders(session, basis()?.status),
     pages: () => basis()?.head.pages ?? 0,
@@ -175,12 +178,11 @@ class StepPacker extends CallPacker {
     this.#failures.ended(length, false);
   }
 
-  /** `applyPack` has already sent the pack again after an outage, or to a new program. */
+  /** For a step, `applyPack` has already sent the pack again after an outage, or to a new program. */
   override failed(pack: StepPack & FueledPack, error: TableError): Recovery {
     const { messages, fuelMin, fuelMax, usedFuel } = pack;
     const { length: count } = messages;
-    if (error.detail.entry === 'transact')
-      return super.failed({ ...pack, resendCount: resendCountMax }, error);
+    if (error.detail.entry === 'transact') return super.failed(pack, error);
     if (count === 1 || tableWideCodes.test(error.code)) return null;
     const isLarge = this.deps.isLarge();
     const fuel = this.#fuel(pack);
