@@ -116,7 +116,6 @@ export {
   type UserSigner,
 } from './requests/signers.ts';
 export type { OwnerSettings } from './tables/admin/owners.ts';
-export type { ApplyProgress, BatchTicket } from './tables/batches/follow.ts';
 export type { TransitionOptions } from './tables/batches/request.ts';
 export type { AppliedBatch, AppliedPiece } from './tables/batches/result.ts';
 export type { TicketKeeper } from './tables/batches/tickets.ts';
@@ -148,11 +147,13 @@ export {
   type TablesOptions,
 } from './tables/tables.ts';
 export type {
+  ApplyProgress,
+  BatchTicket,
   TableWriter,
   WriteError,
   WriteOutcome,
   WriterSendOptions,
-} from './tables/writer-types.ts';
+} from './tables/write-types.ts';
 export type { BulkCallOptions } from './typed/access.ts';
 export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';

@@ -24,7 +24,7 @@ import { hadNoEffect, superviseTicket, ticketsOf } from './supervise-ticket.ts';
 
 type OperationCall = TableCall &
   OptionValues<typeof inputFileOptions> &
-  Readonly<Record<'from' | 'into' | 'maxAge', string | undefined>> & {
+  Readonly<Record<'from' | 'into', string | undefined>> & {
     readonly access: TableAccess;
     readonly acceptLossOf: readonly string[];
   };
@@ -32,10 +32,8 @@ type OperationCall = TableCall &
 /** About one screen. */
 const shownRefusalsMax = 20;
 
-async function callQuery({ context, access, opened, maxAge, operation, input }: OperationCall) {
-  // The table was opened at any age. If that version is too old, a further read waits or reports it.
-  const isRecent = maxAge === undefined && opened.age().leftMs > 0;
-  const latest = isRecent ? async () => opened : access.latest;
+async function callQuery({ context, access, opened, operation, input }: OperationCall) {
+  const latest = async () => opened;
   const answer = await askProgram(
     { ...access, latest },
     { key: operation, message: { query: input } },

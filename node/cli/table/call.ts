@@ -121,7 +121,8 @@ export const tableCall = defineCommand({
         const { openDefinition } = await import('../../client/typed/open-version.ts');
         const { namedTable } = await import('../../client/tables/read/read.ts');
         const address = namedTable(reading, table);
-        const opened = await openDefinition(reading, address);
+        // An old version could be of an earlier table at this address, whose tickets have other names.
+        const opened = await openDefinition(reading, address, {});
         const { operations } =
           (await opened.carriedOutline()) ??
           (await (await import('../../client/typed/outline.ts')).outlineIn(opened));

@@ -1,7 +1,7 @@
 /** The progress display of commands that send batches to a table. */
 import type { TableView } from '../../api-schema/table-views.ts';
-import type { ApplyProgress } from '../../client/tables/batches/follow.ts';
 import { howMany, redrawText, stageText } from '../../client/tables/text.ts';
+import type { ApplyProgress } from '../../client/tables/write-types.ts';
 import type { Context } from '../frame/command.ts';
 import { shortWorkMs } from '../frame/print-work.ts';
 

@@ -20,9 +20,9 @@ import { flushFolder, makeFolder } from '../../base/folders.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { systemCode } from '../../base/system-error.ts';
 import { parseJson } from '../../client/http/transport.ts';
-import type { BatchTicket } from '../../client/tables/batches/follow.ts';
 import type { TicketKeeper } from '../../client/tables/batches/tickets.ts';
 import type { CallTicket } from '../../client/tables/calls/network.ts';
+import type { BatchTicket } from '../../client/tables/write-types.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 
 const term = z.string().nullable().exactOptional();

@@ -17,10 +17,10 @@ import {
 import type { TrustOption } from '../trust-option.ts';
 import type { TableFormatOptions } from './admin/formats.ts';
 import type { OwnerSettings } from './admin/owners.ts';
-import type { ApplyProgress } from './batches/follow.ts';
 import type { TransitionOptions } from './batches/request.ts';
 import type { WriteDeadline } from './order/deadline.ts';
 import type { TableAuditOptions } from './read/audit.ts';
+import type { ApplyProgress } from './write-types.ts';
 
 /** The options of `openTables`. */
 export type TablesOptions = Omit<TransactionRequest, 'actions' | 'sending'> & {

@@ -2,7 +2,7 @@
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
-import type { PiecesDone } from './batches/follow.ts';
+import type { PiecesDone } from './write-types.ts';
 
 export function howMany(count: number, one: string, many = `${one}s`): string {
   return `${count.toLocaleString('en')} ${count === 1 ? one : many}`;

@@ -11,7 +11,7 @@ import type { TransitionOptions } from '../tables/batches/request.ts';
 import type { AppliedBatch } from '../tables/batches/result.ts';
 import type { WriteDeadline } from '../tables/order/deadline.ts';
 import type { TrieOpener } from '../tables/read/version-reader.ts';
-import type { WriteOutcome, WriterSendOptions } from '../tables/writer-types.ts';
+import type { WriteOutcome, WriterSendOptions } from '../tables/write-types.ts';
 
 /** How recent the version of a read must be. */
 export type RecencyOptions = {

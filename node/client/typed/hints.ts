@@ -1,7 +1,7 @@
 /** Adds the hint of its operation to each call that a typed client sends. */
 import type { TableDefinition } from '../../definition/types.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
-import type { WriterSendOptions } from '../tables/writer-types.ts';
+import type { WriterSendOptions } from '../tables/write-types.ts';
 import type { TableAccess } from './access.ts';
 
 type Operations = TableDefinition['operations'];

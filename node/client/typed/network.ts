@@ -1,6 +1,7 @@
 /** Gives a typed client its access to a table on a network. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { anyAge } from '../http/proved.ts';
 import { nodeListOf } from '../http/transport.ts';
 import { awaitOutcome } from '../requests/outcome.ts';
 import { applyBatch } from '../tables/batches/apply.ts';
@@ -19,7 +20,9 @@ export async function networkAccess(
   fuel?: bigint,
   opened?: OpenedVersion,
 ): Promise<TableAccess> {
-  const firstOutline = await (opened ?? (await openDefinition(session, table))).carriedOutline();
+  const firstOutline = await (
+    opened ?? (await openDefinition(session, table, anyAge))
+  ).carriedOutline();
   return { ...accessThrough(openLatest, session, table, fuel), firstOutline };
 }
 

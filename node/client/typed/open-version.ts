@@ -9,7 +9,7 @@ import { carriedOutline } from '../../program/outline-section.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { mismatch } from '../http/blob-transfer.ts';
 import { ApiError, isBehind } from '../http/error.ts';
-import { anyAge, type Recency } from '../http/proved.ts';
+import type { Recency } from '../http/proved.ts';
 import { checkedAnswer } from '../tables/endpoints.ts';
 import { fetchProgram, programOf } from '../tables/entry.ts';
 import { provedRange } from '../tables/read/range.ts';
@@ -142,8 +142,9 @@ export async function openRows(
 export async function openDefinition(
   session: TableSession,
   table: Uint8Array,
+  recency: Recency,
 ): Promise<OpenedVersion> {
-  const { version, checkDefinition } = await openRows(session, table, anyAge);
+  const { version, checkDefinition } = await openRows(session, table, recency);
   await checkDefinition();
   return version;
 }

@@ -4,7 +4,7 @@ import { checkTerms } from '../tables/batches/request.ts';
 import { type CallWriterOptions, openCalls } from '../tables/calls/network.ts';
 import { proveOutcome } from '../tables/read/outcome-proof.ts';
 import type { TableSession } from '../tables/session.ts';
-import type { WriterSendOptions } from '../tables/writer-types.ts';
+import type { WriterSendOptions } from '../tables/write-types.ts';
 
 export function provableCalls(
   session: TableSession,

@@ -16,7 +16,7 @@ import {
   type TableAccount,
   tableAccountOf,
 } from '../../../node/client/tables/tables.ts';
-import type { TableWriter } from '../../../node/client/tables/writer-types.ts';
+import type { TableWriter } from '../../../node/client/tables/write-types.ts';
 import type { TableMessage } from '../../../node/verifier/tables/batch.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';

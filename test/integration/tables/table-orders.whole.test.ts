@@ -11,13 +11,13 @@ import { ticketFolder } from '../../../node/cli/table/tickets.ts';
 import { ApiError } from '../../../node/client/http/error.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { applyBatch } from '../../../node/client/tables/batches/apply.ts';
-import type { BatchTicket } from '../../../node/client/tables/batches/follow.ts';
 import {
   openSession,
   openTables,
   type TableAccount,
   type TablesOptions,
 } from '../../../node/client/tables/tables.ts';
+import type { BatchTicket } from '../../../node/client/tables/write-types.ts';
 import { oneBatch } from '../../../node/verifier/tables/batch.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { machinePrice } from '../../../protocol/ledger/contract-calls.ts';

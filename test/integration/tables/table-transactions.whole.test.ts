@@ -13,7 +13,6 @@ import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/tempo
 import { tableCommands } from '../../../node/cli/table/table.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
 import { type Client, createClient } from '../../../node/client/http/http.ts';
-import type { BatchTicket } from '../../../node/client/tables/batches/follow.ts';
 import { attemptTag } from '../../../node/client/tables/batches/ids.ts';
 import {
   openSession,
@@ -21,6 +20,7 @@ import {
   type TableAccount,
   tableAccountOf,
 } from '../../../node/client/tables/tables.ts';
+import type { BatchTicket } from '../../../node/client/tables/write-types.ts';
 import { rowHistory } from '../../../pages/explorer/workers/row-history.ts';
 import { rowMessages } from '../../../pages/explorer/workers/row-messages.ts';
 import { hex, unhex, utf8 } from '../../../protocol/bytes.ts';

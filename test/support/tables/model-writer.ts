@@ -7,7 +7,7 @@ import type { AppliedPack } from '../../../node/client/tables/calls/message.ts';
 import { CallPacker } from '../../../node/client/tables/calls/packer.ts';
 import { WriteQueue, type WriterDeps } from '../../../node/client/tables/calls/queue.ts';
 import { hasReceipt } from '../../../node/client/tables/order/outcome.ts';
-import type { TableWriter } from '../../../node/client/tables/writer-types.ts';
+import type { TableWriter } from '../../../node/client/tables/write-types.ts';
 
 export type TableModel = Omit<StepWriterDeps, 'send'> & {
   readonly apply: (...order: Parameters<WriterDeps['send']>) => Promise<AppliedPack>;

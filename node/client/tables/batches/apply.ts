@@ -28,10 +28,11 @@ import { type WriteResult, writeError } from '../order/outcome.ts';
 import { failureCodeOf, namesBatch } from '../read/outcomes.ts';
 import { provedHead } from '../read/read.ts';
 import { type TableSession, withSignal } from '../session.ts';
+import type { BatchTicket } from '../write-types.ts';
 import { type AttemptOutcome, firstAttempt, nextAttempt, type WriteAttempt } from './attempts.ts';
 import { type NamedWork, nameOfBatch, type SendHooks, sendBulk } from './bulk.ts';
 import { WriteFate } from './fate.ts';
-import { type BatchTicket, followBatch } from './follow.ts';
+import { followBatch } from './follow.ts';
 import { checkIdFits, sendWithId } from './ids.ts';
 import {
   type BatchOrder,

@@ -1,4 +1,5 @@
 /** Follows a batch until it ends, or until it is proved that no block included it. */
+
 import { hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import {
   type TransitionRequest,
@@ -7,50 +8,11 @@ import {
   transitionCountMax,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
-import {
-  followOrder,
-  followTable,
-  type OrderProgress,
-  provedOrderFate,
-  type TransitionProgress,
-} from '../order/follow.ts';
-import type { OrderTicket } from '../order/ticket.ts';
+import { followOrder, followTable, provedOrderFate } from '../order/follow.ts';
 import { provedAfter } from '../read/later-state.ts';
 import { type ProvedRecord, provedRecord } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-
-/** Everything needed to find out what happened to a batch. It is plain JSON. */
-export type BatchTicket = OrderTicket & {
-  /** A hash of the batch, its table and its writer. Like the next two, it is missing before release 0.6. */
-  readonly batch?: string | undefined;
-  readonly terms?: Partial<TicketTerms> | undefined;
-  /** Set with an id: when its first call began, by that computer's clock. */
-  readonly firstSentMs?: number | undefined;
-  /** Set if the order is a piece: the number of messages before it, which were applied, and in it. */
-  readonly piece?: { readonly from: number; readonly count: number } | undefined;
-};
-
-/** The options that make a request differ from another with an equal batch. Null means not given. */
-export type TicketTerms = Readonly<
-  Record<
-    'id' | 'expected' | 'program' | 'entry' | 'fuel' | 'rounds' | 'budget' | 'inPieces',
-    string | null
-  >
->;
-
-/** How far a batch in pieces has come. Both fields are line numbers. */
-export type PiecesDone = {
-  /** The last line that is proved to be applied, or null if there is none. */
-  readonly appliedThrough: number | null;
-  /** The last line of the piece whose outcome is open, or null if there is none. */
-  readonly openThrough: number | null;
-};
-
-/** A progress update while a batch is applied to a table. */
-export type ApplyProgress =
-  | OrderProgress
-  | ({ readonly stage: 'piece' } & PiecesDone)
-  | { readonly stage: 'resuming'; readonly tag: string };
+import type { BatchTicket, TransitionProgress } from '../write-types.ts';
 
 /** Returns null if the batch was not applied and never will be. @throws TableError TABLE_FATE_UNKNOWN */
 export async function followBatch(

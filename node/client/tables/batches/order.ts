@@ -26,9 +26,9 @@ import { type OrderRequest, type OrderTerms, sendOrder } from '../order/send.ts'
 import { failureCodeOf, isOfTransactions } from '../read/outcomes.ts';
 import type { AuditedOrder } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
+import type { BatchTicket } from '../write-types.ts';
 import type { AttemptOutcome, WriteAttempt } from './attempts.ts';
 import type { WriteFate } from './fate.ts';
-import type { BatchTicket } from './follow.ts';
 import type { TransitionOptions } from './request.ts';
 
 /** Before any receipt, a message is assumed to become this many messages. */

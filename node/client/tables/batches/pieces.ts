@@ -12,9 +12,9 @@ import { TableError } from '../../../verifier/tables/error.ts';
 import { explainTimeout } from '../order/deadline.ts';
 import type { TableSession } from '../session.ts';
 import { piecesText } from '../text.ts';
+import type { BatchTicket, PiecesDone } from '../write-types.ts';
 import { sumOfCosts } from './cost.ts';
 import type { WriteFate } from './fate.ts';
-import type { BatchTicket, PiecesDone } from './follow.ts';
 import type { TransitionOptions } from './request.ts';
 import type { AppliedBatch, AppliedPiece } from './result.ts';
 

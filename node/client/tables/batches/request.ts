@@ -11,7 +11,7 @@ import { refuseFlaws } from '../../../verifier/tables/error.ts';
 import { type TableEntry, tableEntries } from '../entry.ts';
 import { checkDeadline, type WriteDeadline } from '../order/deadline.ts';
 import type { TableSession } from '../session.ts';
-import type { ApplyProgress } from './follow.ts';
+import type { ApplyProgress } from '../write-types.ts';
 import type { AppliedPiece } from './result.ts';
 import type { TicketKeeper } from './tickets.ts';
 

@@ -5,8 +5,9 @@ import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { failureOf, fetchOutcomes, type TransactionReply } from '../read/outcomes.ts';
 import { nullIfUnavailable, type ProvedRecord, type TableRefusal } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
+import type { BatchTicket } from '../write-types.ts';
 import { type BatchCost, type CostItems, sumOfCosts } from './cost.ts';
-import { type BatchTicket, followBatch } from './follow.ts';
+import { followBatch } from './follow.ts';
 
 /** A complete transition, as its audited receipt shows it. */
 export type AppliedBatch = NonNullable<TransitionView['after']> &

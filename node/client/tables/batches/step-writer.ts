@@ -33,7 +33,7 @@ import { checkDeadline } from '../order/deadline.ts';
 import { tableWideCodes, tooLargeCodes } from '../order/retry.ts';
 import type { MessageOutcomes } from '../read/outcomes.ts';
 import type { TableSession } from '../session.ts';
-import type { TableWriter } from '../writer-types.ts';
+import type { TableWriter } from '../write-types.ts';
 import { applyPack } from './apply.ts';
 import { failureRate, inParts, isolatingParts } from './culprits.ts';
 import { assumedFanOut, isLikelySmall } from './order.ts';

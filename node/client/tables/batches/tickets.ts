@@ -12,8 +12,9 @@ import { cidView } from '../../../api-schema/table-views.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import type { ProvedRecord } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
+import type { BatchTicket, TicketTerms } from '../write-types.ts';
 import type { WriteFate } from './fate.ts';
-import { type BatchTicket, followBatch, type TicketTerms } from './follow.ts';
+import { followBatch } from './follow.ts';
 
 declare module '../../../verifier/tables/error.ts' {
   interface TableErrorDetail {

@@ -8,7 +8,7 @@ import { checkCall } from '../options.ts';
 import { checkDeadline, type WriteDeadline, watchDeadline } from '../order/deadline.ts';
 import { writeError } from '../order/outcome.ts';
 import { isFailure, type MessageOutcomes } from '../read/outcomes.ts';
-import type { WriteOutcome, WriterSendOptions } from '../writer-types.ts';
+import type { WriteOutcome, WriterSendOptions } from '../write-types.ts';
 import { hintByte } from './hints.ts';
 import type { TimedMessage } from './overload.ts';
 

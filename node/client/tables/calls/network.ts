@@ -14,11 +14,10 @@ import { explainTimeout } from '../order/deadline.ts';
 import { followOrder, isOrderQueued } from '../order/follow.ts';
 import type { WriteResult } from '../order/outcome.ts';
 import { type OrderTerms, sendOrder } from '../order/send.ts';
-import type { OrderTicket } from '../order/ticket.ts';
 import { failureCodeOf, fetchOutcomes, namesBatch, outcomesOf } from '../read/outcomes.ts';
 import type { AuditedOrder } from '../read/read.ts';
 import { type OrderBasis, type TableSession, withSignal } from '../session.ts';
-import type { TableWriter } from '../writer-types.ts';
+import type { BatchTicket, TableWriter } from '../write-types.ts';
 import type { AppliedPack } from './message.ts';
 import { CallPacker } from './packer.ts';
 import { type PackOptions, WriteQueue, type WriterDeps } from './queue.ts';
@@ -26,8 +25,8 @@ import { fuelForTransactions, leanFuel } from './size.ts';
 
 /** For a writer that sends a single call, which an interrupted command may have sent already. */
 export type CallTicket = {
-  readonly get: () => Promise<OrderTicket | undefined>;
-  readonly set: (ticket: OrderTicket) => unknown;
+  readonly get: () => Promise<BatchTicket | undefined>;
+  readonly set: (ticket: BatchTicket) => unknown;
 };
 
 export type CallWriterOptions = {
@@ -120,7 +119,7 @@ export function transactionTerms(
 /** Returns null only if there is no ticket, or if its order is proved to have had no effect. */
 async function appliedEarlier(
   session: TableSession,
-  ticket: OrderTicket | undefined,
+  ticket: BatchTicket | undefined,
   batch: TableBatch,
 ): Promise<AuditedOrder | null> {
   const proved = ticket === undefined ? null : await followOrder(session, ticket);

@@ -16,7 +16,7 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { hasReceipt, type WriteResult, writeError } from '../order/outcome.ts';
 import type { OrderHooks } from '../order/send.ts';
-import type { TableWriter } from '../writer-types.ts';
+import type { TableWriter } from '../write-types.ts';
 import { hintsOfPack } from './hints.ts';
 import {
   type AppliedPack,

@@ -3,13 +3,13 @@
 import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
 import { featuresOf } from '../../../../protocol/versions.ts';
 import { wait } from '../../../base/async.ts';
-import type { BatchTicket } from '../batches/follow.ts';
 import type { BatchOrder } from '../batches/order.ts';
 import { followOrder } from '../order/follow.ts';
 import { provedAfter } from '../read/later-state.ts';
 import { namesBatch } from '../read/outcomes.ts';
 import { nullIfUnavailable } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
+import type { BatchTicket } from '../write-types.ts';
 
 /** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
 const rulesRetries = { count: 80, ms: 250 };

@@ -1,4 +1,5 @@
 /** Follows an order until it ends, or until it is proved that no block included it. */
+
 import { hex, unhex } from '../../../../protocol/bytes.ts';
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import { orderKeys, orderStore } from '../../../../protocol/ledger/tables/order-store.ts';
@@ -14,21 +15,7 @@ import { checkedAnswer } from '../endpoints.ts';
 import { provedAfter } from '../read/later-state.ts';
 import { type AuditedOrder, nullIfUnavailable, provedOutcome } from '../read/read.ts';
 import { type TableSession, withSignal } from '../session.ts';
-import type { OrderTicket } from './ticket.ts';
-
-export type TransitionProgress =
-  | { readonly stage: 'sent' }
-  | { readonly stage: 'queued'; readonly ahead: number }
-  | NonNullable<TableView['run']>;
-
-export type OrderProgress =
-  | TransitionProgress
-  | {
-      readonly stage: 'sending';
-      readonly tag: string;
-      readonly fuel: bigint;
-      readonly budget: bigint;
-    };
+import type { BatchTicket, TransitionProgress } from '../write-types.ts';
 
 /** Milliseconds that a node may hold a request for an order's receipt. */
 const orderWaitMs = 10_000;
@@ -44,7 +31,7 @@ const followMsMax = 6 * 3_600_000;
 /** Returns null if the order was not applied and never will be. @throws TableError TABLE_FATE_UNKNOWN */
 export function followOrder(
   session: TableSession,
-  ticket: OrderTicket,
+  ticket: BatchTicket,
   onProgress?: (progress: TransitionProgress) => void,
 ): Promise<AuditedOrder | null> {
   return followTable(session, ticket, onProgress, async (view, isListed) => {
@@ -71,7 +58,7 @@ function askForOrder(
 /** Waits a while for the receipt of an order. Null proves nothing. */
 export async function awaitOrder(
   session: TableSession,
-  { table: address, tag }: OrderTicket,
+  { table: address, tag }: BatchTicket,
 ): Promise<AuditedOrder | null> {
   const { signal } = session;
   const table = unhex(address)!;
@@ -124,7 +111,7 @@ export async function findOrder(
 /** Reports the progress that the table's status shows, until `look` finds the end. */
 export async function followTable<T>(
   session: TableSession,
-  { table: address, tag, network }: OrderTicket,
+  { table: address, tag, network }: BatchTicket,
   onProgress: ((progress: TransitionProgress) => void) | undefined,
   look: (view: TableView, isListed: boolean) => Promise<T | null | 'open'>,
 ): Promise<T | null> {
@@ -179,7 +166,7 @@ export async function followTable<T>(
 /** An absent entry may have been removed, unless all removed outcomes are older than the order. */
 export async function provedOrderFate(
   session: TableSession,
-  { table: address, tag, since, latestMs, earliestMs }: OrderTicket,
+  { table: address, tag, since, latestMs, earliestMs }: BatchTicket,
 ): Promise<AuditedOrder | null | 'open'> {
   const table = unhex(address)!;
   const name = { writer: session.account, tag: BigInt(tag) };

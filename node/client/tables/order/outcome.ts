@@ -2,7 +2,7 @@
 
 import { ProtocolError } from '../../../../protocol/errors.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import type { WriteError } from '../writer-types.ts';
+import type { WriteError } from '../write-types.ts';
 
 /** `no-effect` means that nothing was sent, or that a proof shows that the write will never be applied. */
 export type WriteFailure = { readonly kind: 'no-effect' | 'unknown'; readonly error: unknown };

@@ -20,11 +20,12 @@ import { isRefusal, nullIfCode } from '../../http/error.ts';
 import { failureCodeOf, failureOf } from '../read/outcomes.ts';
 import { type AuditedOrder, nullIfUnavailable } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
+import type { ApplyProgress, BatchTicket } from '../write-types.ts';
 import { basisFor, keepBasis, usedFuel } from './basis.ts';
-import { awaitOrder, findOrder, followOrder, type OrderProgress } from './follow.ts';
+import { awaitOrder, findOrder, followOrder } from './follow.ts';
 import type { WriteResult } from './outcome.ts';
 import { firstOffer, nextOffer, type RetryTerms } from './retry.ts';
-import { type OrderTicket, ticketTimes } from './ticket.ts';
+import { ticketTimes } from './ticket.ts';
 
 const tagUsedCode = 'TABLE_TAG_USED';
 /** Polling interval in milliseconds for a transaction whose place in a block is to be reported. */
@@ -33,7 +34,7 @@ const orderedPauseMs = { first: 150, most: 1_000 };
 export type OrderTerms = Omit<TableChangeOf<'order'>, 'kind' | 'table' | 'tag'>;
 
 export type OrderHooks = {
-  readonly onProgress?: ((progress: OrderProgress) => void) | undefined;
+  readonly onProgress?: ((progress: ApplyProgress) => void) | undefined;
   /** Called if the node reports, before the order has ended, that its transaction is in a block. */
   readonly onOrdered?: (() => void) | undefined;
   /** Called with the fuel that the order's messages have used, if its cost shows that. */
@@ -49,7 +50,7 @@ export type OrderRequest = RetryTerms &
     /** A tag that other calls may use too. Default: a random one. */
     readonly sharedTag?: bigint | undefined;
     /** Awaited before each submission. If it throws, that submission is not made. */
-    readonly keep?: ((ticket: OrderTicket) => unknown) | undefined;
+    readonly keep?: ((ticket: BatchTicket) => unknown) | undefined;
     /** Called with the ids of the transactions that the node took, and with what it has said about them. */
     readonly onBidden?: (bids: ReadonlySet<string>, outcome: TransactionOutcome | null) => void;
   };
@@ -59,7 +60,7 @@ type OrderInFlight = {
   readonly request: OrderRequest;
   readonly tag: bigint;
   /** Null exactly while no transaction of this call can be ordered. */
-  ticket: OrderTicket | null;
+  ticket: BatchTicket | null;
 };
 
 /** Never rejects. An order that has failed with a receipt has a `value` too. */

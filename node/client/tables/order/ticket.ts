@@ -1,26 +1,15 @@
 /** The ticket of an order, which is made before each submission and suffices to find out what became of it. */
+
 import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
 import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-
-export type OrderTicket = {
-  /** The network that the batch was signed for; missing in tickets of release 0.3. */
-  readonly network?: string | undefined;
-  readonly table: string;
-  readonly tag: string;
-  /** The lowest number that the batch's record can have. */
-  readonly since: number;
-  /** Chain time after which the batch's transaction can no longer be ordered. */
-  readonly latestMs: number;
-  /** Set only for an order: the chain time before which its transaction could not be ordered. */
-  readonly earliestMs?: number | undefined;
-};
+import type { BatchTicket } from '../write-types.ts';
 
 /**
  * The times of a ticket that covers an order's earlier transactions, and one with the deadline `latestMs`.
  * @param isRepeat - Whether an earlier offer may still be ordered.
  */
-export function ticketTimes(earlier: OrderTicket | null, latestMs: number, isRepeat: boolean) {
+export function ticketTimes(earlier: BatchTicket | null, latestMs: number, isRepeat: boolean) {
   const times = {
     earliestMs: Math.min(earlier?.earliestMs ?? Infinity, latestMs - jobLifeMsMax),
     latestMs: Math.max(earlier?.latestMs ?? 0, latestMs),

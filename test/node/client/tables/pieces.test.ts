@@ -2,9 +2,9 @@
 // Method: a model of a table that fails at random, with reruns from the ticket until the batch is complete.
 import { expect, test } from 'vitest';
 import { WriteFate } from '../../../../node/client/tables/batches/fate.ts';
-import type { BatchTicket } from '../../../../node/client/tables/batches/follow.ts';
 import { applyInPieces } from '../../../../node/client/tables/batches/pieces.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
+import type { BatchTicket } from '../../../../node/client/tables/write-types.ts';
 import { oneBatch } from '../../../../node/verifier/tables/batch.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';

@@ -4,7 +4,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { abortable, wait } from '../../../../node/base/async.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
-import type { WriteError } from '../../../../node/client/tables/writer-types.ts';
+import type { WriteError } from '../../../../node/client/tables/write-types.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
 import { callWriter } from '../../../support/tables/model-writer.ts';

@@ -1,6 +1,8 @@
-/** The public types of a writer, whether it sends transactions or messages for a step. */
+/** The public types that all kinds of write share: a writer, its outcomes and errors, tickets and progress. */
+
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
 import type { FailureCause } from '../../../protocol/table/transact/message.ts';
+import type { TableView } from '../../api-schema/table-views.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import type { WriteDeadline } from './order/deadline.ts';
 
@@ -57,3 +59,57 @@ export type WriteError = Error & {
   /** Set if a writer has refused this attempt, which had no effect. An earlier one with its id still can. */
   readonly overloaded?: true;
 };
+
+/** Everything needed to find out what happened to a batch. It is plain JSON. */
+export type BatchTicket = {
+  /** The network that the batch was signed for; missing in tickets of release 0.3. */
+  readonly network?: string | undefined;
+  readonly table: string;
+  readonly tag: string;
+  /** The lowest number that the batch's record can have. */
+  readonly since: number;
+  /** Chain time after which the batch's transaction can no longer be ordered. */
+  readonly latestMs: number;
+  /** Set only for an order: the chain time before which its transaction could not be ordered. */
+  readonly earliestMs?: number | undefined;
+  /** A hash of the batch, its table and its writer. Like the next two, it is missing before release 0.6. */
+  readonly batch?: string | undefined;
+  readonly terms?: Partial<TicketTerms> | undefined;
+  /** Set with an id: when its first call began, by that computer's clock. */
+  readonly firstSentMs?: number | undefined;
+  /** Set if the order is a piece: the number of messages before it, which were applied, and in it. */
+  readonly piece?: { readonly from: number; readonly count: number } | undefined;
+};
+
+/** The options that make a request differ from another with an equal batch. Null means not given. */
+export type TicketTerms = Readonly<
+  Record<
+    'id' | 'expected' | 'program' | 'entry' | 'fuel' | 'rounds' | 'budget' | 'inPieces',
+    string | null
+  >
+>;
+
+export type TransitionProgress =
+  | { readonly stage: 'sent' }
+  | { readonly stage: 'queued'; readonly ahead: number }
+  | NonNullable<TableView['run']>;
+
+/** How far a batch in pieces has come. Both fields are line numbers. */
+export type PiecesDone = {
+  /** The last line that is proved to be applied, or null if there is none. */
+  readonly appliedThrough: number | null;
+  /** The last line of the piece whose outcome is open, or null if there is none. */
+  readonly openThrough: number | null;
+};
+
+/** A progress update while a batch is applied to a table. */
+export type ApplyProgress =
+  | TransitionProgress
+  | ({ readonly stage: 'piece' } & PiecesDone)
+  | { readonly stage: 'resuming'; readonly tag: string }
+  | {
+      readonly stage: 'sending';
+      readonly tag: string;
+      readonly fuel: bigint;
+      readonly budget: bigint;
+    };
