@@ -62,7 +62,7 @@ export class ByteWindow {
   }
 }
 
-/** A younger order is no sign of overload. The node's word is not verified, so it counts for a limited time. */
+/** A younger order is not a sign of overload. The node's word is not verified, so it counts for a limited time. */
 const abandonedMs = { overdue: 3_000, poll: 250, holdMax: 120_000 };
 
 /**
