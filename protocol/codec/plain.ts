@@ -3,7 +3,7 @@
  *
  * Unusual or invalid bytes are left to the library, which also produces the error message.
  */
-import { byteText, utf8 } from '../bytes.ts';
+import { byteText, plainBytes, utf8 } from '../bytes.ts';
 import { CodecError } from './error.ts';
 import type { Wire } from './schema.ts';
 
@@ -17,43 +17,34 @@ const falseByte = 0xf4;
 const trueByte = 0xf5;
 const nullByte = 0xf6;
 
-/** Each `put` function returns its end offset. A typed array ignores writes past its end. */
-function putHead(out: Uint8Array, at: number, major: number, value: number): number {
-  const size =
-    value < 24 ? value : value < 2 ** 8 ? 24 : value < 2 ** 16 ? 25 : value < 2 ** 32 ? 26 : 27;
-  out[at] = (major << 5) | size;
-  const end = at + 1 + (size < 24 ? 0 : 1 << (size - 24));
-  for (let to = end - 1, left = value; to > at; to--, left = Math.floor(left / 256))
-    out[to] = left % 256;
-  return end;
-}
-
-function putBytes(out: Uint8Array, at: number, major: number, bytes: Uint8Array): number {
-  const start = putHead(out, at, major, bytes.length);
-  if (start + bytes.length <= out.length) out.set(bytes, start);
-  return start + bytes.length;
-}
-
+/** Returns the end offset. A typed array ignores writes past its end. */
 function put(out: Uint8Array, at: number, wire: Wire): number {
-  if (typeof wire === 'number' && Number.isSafeInteger(wire) && wire >= 0)
-    return putHead(out, at, uintMajor, wire);
-  if (ArrayBuffer.isView(wire)) return putBytes(out, at, bytesMajor, wire);
-  if (Array.isArray(wire)) {
-    let end = putHead(out, at, listMajor, wire.length);
-    for (const item of wire) end = put(out, end, item);
-    return end;
-  }
-  if (typeof wire === 'string') return putBytes(out, at, textMajor, utf8(wire));
-  if (typeof wire === 'bigint' && wire < 2n ** 64n) {
-    if (wire <= Number.MAX_SAFE_INTEGER) return put(out, at, Number(wire));
+  if (typeof wire === 'bigint' && wire > Number.MAX_SAFE_INTEGER && wire < 2n ** 64n) {
     out[at] = 27;
     for (let to = at + 8, left = wire; to > at; to--, left >>= 8n) out[to] = Number(left & 255n);
     return at + 9;
   }
-  if (wire !== null && typeof wire !== 'boolean')
+  if (wire === null || typeof wire === 'boolean') {
+    out[at] = wire === null ? nullByte : wire ? trueByte : falseByte;
+    return at + 1;
+  }
+  const body = typeof wire === 'string' ? utf8(wire) : wire;
+  const isList = Array.isArray(body);
+  const isBytes = ArrayBuffer.isView(body);
+  const value = isList || isBytes ? body.length : typeof body === 'bigint' ? Number(body) : body;
+  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0)
     throw new CodecError({ code: 'CODEC_SHAPE', at: '', expected: 'a value' });
-  out[at] = wire === null ? nullByte : wire ? trueByte : falseByte;
-  return at + 1;
+  const major = isList ? listMajor : !isBytes ? uintMajor : body === wire ? bytesMajor : textMajor;
+  const size =
+    value < 24 ? value : value < 2 ** 8 ? 24 : value < 2 ** 16 ? 25 : value < 2 ** 32 ? 26 : 27;
+  out[at] = (major << 5) | size;
+  let end = at + 1 + (size < 24 ? 0 : 1 << (size - 24));
+  for (let to = end - 1, left = value; to > at; to--, left = Math.floor(left / 256))
+    out[to] = left % 256;
+  if (isList) for (const item of body) end = put(out, end, item);
+  if (!isBytes) return end;
+  if (end + value <= out.length) out.set(body, end);
+  return end + value;
 }
 
 /** @throws CodecError for a value that no shape produces, such as a fraction */
@@ -110,12 +101,8 @@ function take(reading: Reading, depth: number): Wire | undefined {
 
 /** Decodes a canonical item whose strings are all ASCII; undefined for any other bytes. */
 export function readPlain(given: Uint8Array): Wire | undefined {
-  // Use a plain Uint8Array, because slices of a Buffer would share its memory.
   // Reading `buffer` would move a short array out of the heap, so only do that where it is needed.
-  const bytes =
-    given.constructor === Uint8Array
-      ? given
-      : new Uint8Array(given.buffer, given.byteOffset, given.length);
+  const bytes = given.constructor === Uint8Array ? given : plainBytes(given);
   const reading = { bytes, at: 0 };
   const wire = take(reading, 0);
   return reading.at === bytes.length ? wire : undefined;

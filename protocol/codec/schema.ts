@@ -90,13 +90,13 @@ export function fixedBytes(length: number): Shape<Uint8Array> {
 
 /** Between `min` and `max` bytes. */
 export function bytesUpTo(max: number, min = 0): Shape<Uint8Array> {
-  const check = (value: Wire, at: string): Uint8Array => {
+  const check = (value: Wire, at = ''): Uint8Array => {
     if (!(value instanceof Uint8Array)) refuse(at, 'bytes');
     if (value.length < min || value.length > max)
       throw new CodecError({ code: 'CODEC_RANGE', at, value: `${value.length} bytes`, min, max });
     return value;
   };
-  return { form: { kind: 'bytes', min, max }, write: (value) => check(value, ''), read: check };
+  return { form: { kind: 'bytes', min, max }, write: check, read: check };
 }
 
 /** Like {@link markedText}, but refuses to write a leading U+FEFF, which no other node would accept. */

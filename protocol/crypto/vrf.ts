@@ -46,13 +46,12 @@ export function vrfProver(secretKey: Uint8Array): VrfProver {
     // Both factors are secret, so use the constant-time multiplication.
     const gamma = point.multiply(scalar);
     const nonce = hashToScalar(prefix, pointBytes);
-    const [gammaText, ...rest] = encoded(
+    const [gammaText, u, v, cleared] = encoded(
       gamma,
       Curve.BASE.multiply(nonce),
       point.multiply(nonce),
       gamma.clearCofactor(),
-    ) as [Uint8Array, Uint8Array, Uint8Array, Uint8Array];
-    const [u, v, cleared] = rest;
+    );
     const challenge = challengeOf(publicKey, pointBytes, gammaText, u, v);
     const s = Curve.Fn.create(nonce + littleEndian(challenge) * scalar);
     mark('K11');
@@ -87,12 +86,7 @@ export function vrfVerify(
   // U = [s]B - [c]Y from tables; V = [s]H - [c]Gamma, fresh points that share their doublings.
   const u = Curve.BASE.multiplyUnsafe(s).subtract(key.multiplyUnsafe(c));
   const v = mulAddUnsafe(Curve, [point, gamma.negate()], [s, c]);
-  const [pointBytes, uBytes, vBytes, cleared] = encoded(point, u, v, gamma.clearCofactor()) as [
-    Uint8Array,
-    Uint8Array,
-    Uint8Array,
-    Uint8Array,
-  ];
+  const [pointBytes, uBytes, vBytes, cleared] = encoded(point, u, v, gamma.clearCofactor());
   if (!sameBytes(challengeOf(publicKey, pointBytes, gammaText, uBytes, vBytes), challenge)) {
     mark('K13');
     return null;
@@ -161,6 +155,6 @@ export function outputOf(clearedGamma: Uint8Array): Uint8Array {
 }
 
 /** Encodes several points with one inversion. */
-function encoded(...points: EdwardsPoint[]): Uint8Array[] {
-  return normalizeZ(Curve, points).map((point) => point.toBytes());
+function encoded<All extends EdwardsPoint[]>(...points: All): { [K in keyof All]: Uint8Array } {
+  return normalizeZ(Curve, points).map((point) => point.toBytes()) as never;
 }

@@ -486,10 +486,7 @@ export class StateCursor {
 
   /** Returns the map with all changes applied. */
   finish(): StateMap {
-    const changes = Array.from(this.#changes.values(), (change) => ({
-      key: change.key,
-      value: write(change),
-    }));
+    const changes = [...this.#changes.values()].map((one) => ({ key: one.key, value: write(one) }));
     return mapUpdate(this.#base, changes);
   }
 }

@@ -47,12 +47,9 @@ export function holdersOf(
   const name = byteText(seatSet);
   const known = rankings.get(name) ?? new Map([[Infinity, rankSeats(seats)]]);
   rankings.set(name, known);
-  if (!known.has(count))
-    known.set(
-      count,
-      known.get(Infinity)!.map((all) => all.slice(0, count)),
-    );
-  return known.get(count)!;
+  const holders = known.get(count) ?? known.get(Infinity)!.map((all) => all.slice(0, count));
+  known.set(count, holders);
+  return holders;
 }
 
 function rankSeats(seats: HolderSeats['seats']): readonly (readonly number[])[] {

@@ -21,7 +21,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { assert, mark } from '../../../protocol/assert.ts';
-import { compareBytes, concatBytes, hex } from '../../../protocol/bytes.ts';
+import { compareBytes, concatBytes, hex, plainBytes } from '../../../protocol/bytes.ts';
 import { uint64 } from '../../../protocol/crypto/hash.ts';
 import { digestBytes } from '../../../protocol/params.ts';
 import { makeFolder } from '../../base/folders.ts';
@@ -111,13 +111,13 @@ function store(database: Database, directory: string, found: OpenedStore): Store
   const whole = (bucket: Bucket, key: Uint8Array, stored: Uint8Array): Uint8Array => {
     const value = found.seal.open(key, stored);
     mark('B16');
-    if (value === 'bare' && found.mixed) return plain(stored);
+    if (value === 'bare' && found.mixed) return plainBytes(stored);
     if (typeof value === 'string')
       throw new StorageError({
         code: 'STORE_CORRUPT',
         directory,
         bucket,
-        key: hex(plain(key).subarray(1)),
+        key: hex(plainBytes(key).subarray(1)),
       });
     return value;
   };
@@ -151,7 +151,7 @@ function store(database: Database, directory: string, found: OpenedStore): Store
         const options = { ...first, lt: high, limit: limit ?? -1, reverse, highWaterMarkBytes };
         const entries = await database.iterator(options).all();
         return entries.map(
-          ([key, value]) => [plain(key).subarray(1), whole(bucket, key, value)] as const,
+          ([key, value]) => [plainBytes(key).subarray(1), whole(bucket, key, value)] as const,
         );
       }),
     compact: (bucket, from, to) =>
@@ -377,7 +377,7 @@ async function bind(
   const isShort = stored.length <= bareIdentityBytes;
   const opened = isShort ? 'bare' : identitySeal.open(identityKey, stored);
   const isBare = opened === 'bare';
-  const bytes = isBare ? plain(stored) : opened;
+  const bytes = isBare ? plainBytes(stored) : opened;
   if (bytes === 'damaged' || bytes.length < 4)
     throw new StorageError({ code: 'STORE_CORRUPT', directory, bucket: 'meta' });
   const found = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
@@ -414,13 +414,6 @@ function failure(
   if (isFull(cause)) return new StorageError({ code: 'STORE_NO_SPACE', directory }, { cause });
   if (isCorrupt(cause)) return new StorageError({ code: 'STORE_CORRUPT', directory }, { cause });
   return new StorageError({ code: 'STORE_FAILED', directory, action }, { cause });
-}
-
-/**
- * The same bytes as a plain Uint8Array: some methods of `Buffer` share memory instead of copying.
- */
-function plain(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 // Limits for keys and values, the same for every implementation of the store.

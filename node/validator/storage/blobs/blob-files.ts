@@ -13,7 +13,7 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { assert } from '../../../../protocol/assert.ts';
-import { hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { hex, plainBytes, sameBytes } from '../../../../protocol/bytes.ts';
 import type { Digest } from '../../../../protocol/crypto/hash.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import {
@@ -291,13 +291,8 @@ export function openChecks(now: () => number = () => performance.now()): BlobChe
 
 /** The bytes of a file, or null if they do not match `cid`. */
 export async function readBlob(cid: Cid, path: string): Promise<Uint8Array | null> {
-  const bytes = await readBytes(path);
+  const bytes = plainBytes(await readFile(path));
   return (await nameAs(cid, bytes)) === null ? null : bytes;
-}
-
-async function readBytes(path: string): Promise<Uint8Array> {
-  const { buffer, byteOffset, byteLength } = await readFile(path);
-  return new Uint8Array(buffer, byteOffset, byteLength);
 }
 
 /** Block `index` of a file; null beyond its end. An empty file has one empty block. */
@@ -317,7 +312,7 @@ function identity({ ino, size, mtimeNs }: BigIntStats): FileState {
 
 /** Computes the content id of a file block by block; null if it is not `cid`. */
 async function nameFile(cid: Cid, path: string): Promise<FinishedBlob | null> {
-  if (isList(cid)) return nameAs(cid, await readBytes(path));
+  if (isList(cid)) return nameAs(cid, plainBytes(await readFile(path)));
   const file = await open(path, 'r');
   try {
     let draft = emptyBlob;

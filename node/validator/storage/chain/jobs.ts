@@ -19,7 +19,7 @@ import { mapProofShape } from '../../../../protocol/merkle/proof.ts';
 import { digestBytes } from '../../../../protocol/params.ts';
 import type { SealedBlock } from '../../../../protocol/replica/wire.ts';
 import type { Store, StoreChange } from '../../../base/interfaces.ts';
-import { pages } from './records.ts';
+import { pages, readUint64 } from './records.ts';
 
 /** A job that was submitted to this node, stored durably before it was acknowledged. */
 export type Submission = {
@@ -105,10 +105,9 @@ export async function readSubmission(store: Store, id: Uint8Array): Promise<Subm
 
 /** Decodes the row of a submission. */
 export function submissionOf(bytes: Uint8Array): Submission {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, 9);
   return {
-    state: states[view.getUint8(0)] ?? 'pending',
-    at: Number(view.getBigUint64(1)),
+    state: states[bytes[0]!] ?? 'pending',
+    at: readUint64(bytes.subarray(1)),
     signed: signedJobCodec.decode(bytes.subarray(9)),
   };
 }
@@ -196,10 +195,8 @@ export async function readJobLog(
 ): Promise<readonly number[]> {
   const from = concatBytes(job, uint64(first));
   const to = concatBytes(job, uint64(last + 1));
-  return (await store.range('log', { from, to })).map(([key]) => {
-    const view = new DataView(key.buffer, key.byteOffset + digestBytes, 8);
-    return Number(view.getBigUint64(0));
-  });
+  const rows = await store.range('log', { from, to });
+  return rows.map(([key]) => readUint64(key.subarray(digestBytes)));
 }
 
 // Records of ended jobs. On a network of version 2, they leave the state after a while.

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { crc32, gunzip, gzip, gzipSync } from 'node:zlib';
 import { mark } from '../../../../protocol/assert.ts';
-import { concatBytes, type Hex, hex, unhex } from '../../../../protocol/bytes.ts';
+import { concatBytes, type Hex, hex, plainBytes, unhex } from '../../../../protocol/bytes.ts';
 import {
   type TransitionRecord,
   transitionCodec,
@@ -138,16 +138,12 @@ async function recordValue(receipt: Uint8Array, input: Uint8Array | null): Promi
 
 function recordParts({ value }: StoredEntry): { receipt: Uint8Array; packed: Uint8Array } {
   const end = 4 + value.readUInt32BE();
-  return { receipt: plain(value.subarray(4, end)), packed: value.subarray(end) };
+  return { receipt: plainBytes(value.subarray(4, end)), packed: value.subarray(end) };
 }
 
 /** A hole's value says whether the missing input was uploaded. */
 function holeAt(table: Hex, { number, timeMs }: EntryPlace, isUpload: boolean): Change {
   return [keyOf('hole', table, number, timeMs, 0), Uint8Array.of(Number(isUpload))];
-}
-
-function plain({ buffer, byteOffset, length }: Uint8Array): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, length);
 }
 
 /** The database, and the summary of each table in memory, which pins the table's programs. */
@@ -398,7 +394,7 @@ async function batchOf(store: JournalStore, table: Hex, number: number, isInTurn
   const entry = await find(table, 'batch', number);
   if (entry === null) return null;
   const bytes = await readFile(batchPath(table, number)).catch(nullIfMissing);
-  if (bytes?.length === entry.bytes && matches(entry, bytes)) return plain(bytes);
+  if (bytes?.length === entry.bytes && matches(entry, bytes)) return plainBytes(bytes);
   if (!isInTurn) throw corrupt();
   await rm(batchPath(table, number), { force: true });
   await write(table, summaryOf(table), [[entry.key, null], holeAt(table, entry, true)]);
@@ -439,7 +435,7 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
         const record = await find(hex(table), 'record', number);
         const packed = record && recordParts(record).packed;
         if (!packed?.length) return batchOf(store, hex(table), number, isInTurn);
-        return promisify(gunzip)(packed).then(plain, () => Promise.reject(corrupt()));
+        return promisify(gunzip)(packed).then(plainBytes, () => Promise.reject(corrupt()));
       }),
     nextHole: (table, from) =>
       reading(async () => (await find(hex(table), 'hole', from, 2 ** 53))?.number ?? null),
