@@ -41,18 +41,15 @@ type OrderItem<Item> = (
  */
 export type LedgerModule = {
   /** Prepares the state before the items of a block. */
-  readonly begin: (cursor: StateCursor, block: BlockContext, rules: LedgerRules) => void;
+  readonly begin?: (...at: InBlock) => void;
   /** How to order each kind of item that the module handles. */
-  readonly order: { readonly [K in BlockItem['kind']]?: OrderItem<ItemOf<K>> };
-  /** Updates the state after all items. Returns the jobs that end. */
-  readonly end: (
-    cursor: StateCursor,
-    block: BlockContext,
-    rules: LedgerRules,
-    /** The jobs that earlier modules have ended. */
-    ended: readonly EndedJob[],
-  ) => readonly EndedJob[];
+  readonly order?: { readonly [K in BlockItem['kind']]?: OrderItem<ItemOf<K>> };
+  /** Advances jobs after all items. Returns those that end. */
+  readonly endJobs?: (...at: InBlock) => readonly EndedJob[];
+  /** Updates the state after all items. It gets the jobs that earlier modules have ended. */
+  readonly end?: (...at: [...InBlock, ended: readonly EndedJob[]]) => void;
 };
+type InBlock = [cursor: StateCursor, block: BlockContext, rules: LedgerRules];
 
 const jobItems: LedgerModule['order'] = {
   job: (cursor, { signed }, block, rules) => orderJob(cursor, signed, block, rules),
@@ -70,24 +67,24 @@ const rules1Jobs: LedgerModule = {
     statement: (cursor, { signed }, block, rules) =>
       orderSeatStatement(cursor, signed, block, rules, orderInLegacyLane),
   },
-  end: endLegacyJobs,
+  endJobs: endLegacyJobs,
 };
 
 /** The jobs of rules 2 and 3, without a limit on the work of a block. */
 const rules2Jobs: LedgerModule = {
   begin: (cursor, block, rules) => drawJobs(cursor, block, rules, unlimitedPace),
   order: jobItems,
-  end: (cursor, block, rules) => endJobs(cursor, block, rules, unlimitedPace),
+  endJobs: (cursor, block, rules) => endJobs(cursor, block, rules, unlimitedPace),
 };
 
 /** Jobs, limited by the weight of a block. */
 const jobs: LedgerModule = {
   begin: drawJobsWithinWeight,
   order: jobItems,
-  end: endJobsWithinWeight,
+  endJobs: endJobsWithinWeight,
 };
 
-const legacyNonces: LedgerModule = { begin: forgetAllNonces, order: {}, end: () => [] };
+const legacyNonces: LedgerModule = { begin: forgetAllNonces };
 
 /** Tracks the block's weight, and prices transactions by the weight of earlier ones. */
 const weights: LedgerModule = {
@@ -95,70 +92,37 @@ const weights: LedgerModule = {
     cursor.load = { weight: 0, transactions: 0, priced: 0, weighed: new Set(), faulted: new Map() };
     forgetNonces(cursor, block);
   },
-  order: {},
-  end: (cursor, block) => {
-    followLoad(cursor, block);
-    return [];
-  },
+  end: followLoad,
 };
 
 /** Accounts that sign transactions. */
 const accounts: LedgerModule = {
-  begin: () => undefined,
   order: {
     transaction: (cursor, { signed }, block, rules) =>
       orderTransaction(cursor, signed, block, rules),
   },
-  end: () => [],
 };
 
 /** Seats that change from epoch to epoch. */
-const epochs: LedgerModule = {
-  begin: beginEpoch,
-  order: {},
-  end: (cursor, block) => {
-    endEpoch(cursor, block);
-    return [];
-  },
-};
+const epochs: LedgerModule = { begin: beginEpoch, end: endEpoch };
 
 /** The machines of rules 3, where each turn is a job. */
-const legacyMachines: LedgerModule = {
-  begin: () => undefined,
-  order: {},
-  end: (cursor, block, rules, ended) => {
-    endLegacyMachines(cursor, block, rules, ended);
-    return [];
-  },
-};
+const legacyMachines: LedgerModule = { end: endLegacyMachines };
 
 /** The tasks of machines and tables. */
-const tasks: LedgerModule = {
-  begin: beginTasks,
-  order: {},
-  end: (cursor, block, rules, ended) => {
-    endTasks(cursor, block, rules, ended);
-    return [];
-  },
-};
+const tasks: LedgerModule = { begin: beginTasks, end: endTasks };
 
 /** Tables. Their changes are actions of accounts, and their jobs are tasks. */
 const tables: LedgerModule = {
-  begin: () => undefined,
-  order: {},
   end: (cursor, block, rules) => {
     endLateStoring(machineLedger(cursor, block, rules), block);
-    return [];
   },
 };
 
 /** Old outcomes of orders. This work has fixed limits and comes last, so it needs no weight. */
 const outcomes: LedgerModule = {
-  begin: () => undefined,
-  order: {},
   end: (cursor, { timeMs }, { features }) => {
     if (features.sweptOutcomes) survives(cursor, () => sweepOutcomes(cursor, timeMs));
-    return [];
   },
 };
 
@@ -180,7 +144,7 @@ export const orderItem: OrderItem<BlockItem> = (cursor, item, block, rules) => {
   const isForeign =
     item.kind === 'statement' && !knowsStatement(rules.features, item.signed.statement.kind);
   const order = ledgerModules(rules)
-    .map((module) => module.order[item.kind])
+    .map((module) => module.order?.[item.kind])
     .find((one) => one);
   if (isForeign || order === undefined) return 'BLOCK_ITEM_MALFORMED';
   return (order as OrderItem<BlockItem>)(cursor, item, block, rules);

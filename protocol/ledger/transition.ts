@@ -239,7 +239,7 @@ function beginBlock(
     },
   };
   const modules = ledgerModules(rules);
-  for (const { begin } of modules) begin(cursor, block, rules);
+  for (const { begin } of modules) begin?.(cursor, block, rules);
   return {
     lackOfRoom: (item) => lackOfBlockRoom(cursor, item),
     spent: () => cursor.work,
@@ -255,7 +255,10 @@ function beginBlock(
       ),
     end: () => {
       const ended: EndedJob[] = [];
-      for (const { end } of modules) ended.push(...end(cursor, block, rules, ended));
+      for (const { endJobs, end } of modules) {
+        ended.push(...(endJobs?.(cursor, block, rules) ?? []));
+        end?.(cursor, block, rules, ended);
+      }
       return { map: cursor.finish(), ended, events: cursor.events };
     },
   };
