@@ -35,7 +35,7 @@ export const budgets = {
   /** What one payment costs each of four validators, alone in its order or as one of 64. */
   paymentWork: {
     lone: {
-      calls: 33_000,
+      calls: 30_000,
       hashes: 480,
       encodings: 132,
       stateReads: 300,
@@ -43,7 +43,7 @@ export const budgets = {
       messages: 7,
     },
     packed: {
-      calls: 1_090,
+      calls: 1_010,
       hashes: 23,
       encodings: 2.7,
       stateReads: 4.8,
