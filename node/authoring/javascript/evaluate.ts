@@ -92,6 +92,8 @@ const intrinsics = [
 const nowTitle = 'program.js';
 const laterTitle = 'later.js';
 
+const tableCalls = ['transact', 'log', 'render', 'connect', 'explain', 'where'];
+
 const prelude = new URL('prelude.js', runtimeFolder);
 
 type EngineFunction = (...values: number[]) => number;
@@ -214,6 +216,11 @@ async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: 
   const opened = openContext(engine);
   const { c, context, readText, newText, property, call } = opened;
   const kit = await loadRuntime(opened, engine, setting);
+  // The program's code contains these addresses. If they do not depend on the author's script, two versions of a
+  // table's program have the same code, and a host finds the second in its cache of rewritten code.
+  const early = new Map(
+    (setting.transacts ? tableCalls : []).map((name) => [name, property(kit, name)]),
+  );
   if (setting.transacts) dropSources(opened, () => true);
   const textOf = (name: string, ...given: readonly number[]): string =>
     readText(c.QTS_GetString!(context, call(property(kit, name), ...given)[0]));
@@ -226,7 +233,7 @@ async function prepared(engine: OpenedEngine, { now, later }: Scripts, setting: 
   const toldText = newText(JSON.stringify(told));
   call(prepare, toldText);
   c.QTS_FreeValuePointer!(context, toldText);
-  return { ...opened, kit, textOf };
+  return { ...opened, kit, early, textOf };
 }
 
 /** Where a script's top-level statements are after this much fuel; empty if it is still being parsed. */
@@ -321,7 +328,7 @@ export async function evaluate(
   const names = [...calls, 'connect', 'explain', 'where'];
   if (encodes) names.push('seed', 'encode', 'decode');
   const entries = [...names, ...(generates ? ['count'] : [])].map(
-    (name) => [name, property(kit, name)] as const,
+    (name) => [name, ready.early.get(name) ?? property(kit, name)] as const,
   );
   const script =
     later === null

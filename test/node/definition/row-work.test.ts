@@ -1,5 +1,6 @@
 // Goal: imports, bulk operations and deployments do little work for each row, and do it once.
 // Method: build the template, and count fuel, inspected rows, questions to the host, and passes over rows and files.
+import { hash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,6 +21,8 @@ import { prepareImport } from '../../../node/client/typed/import/prepare.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { textAt } from '../../../protocol/table/row.ts';
+import { protocolLimits } from '../../../protocol/wasm/limits.ts';
+import { parseModule } from '../../../protocol/wasm/parse.ts';
 import { budgets } from '../../support/budgets.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
 
@@ -76,15 +79,18 @@ function counting(executor: Executor): Executor {
   };
 }
 
-async function built(change: (source: string) => string): Promise<MemoryProgram> {
+type BuiltProgram = MemoryProgram & { readonly bytes: Uint8Array };
+
+async function built(change: (source: string) => string): Promise<BuiltProgram> {
   const folder = mkdtempSync(join(tmpdir(), 'anwansi-row-work-'));
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   writeFileSync(join(folder, 'program.ts'), change(readFileSync(template, 'utf8')));
-  const program = await buildDefinition('program.ts', { folder })
-    .then(builtProgram)
-    .finally(() => rmSync(folder, { recursive: true }));
+  const bytes = await buildDefinition('program.ts', { folder }).finally(() =>
+    rmSync(folder, { recursive: true }),
+  );
+  const program = await builtProgram(bytes);
   const executor = { ...program.sandbox.executor, ...counting(program.sandbox.executor) };
-  return { ...program, sandbox: { ...program.sandbox, executor } };
+  return { ...program, bytes, sandbox: { ...program.sandbox, executor } };
 }
 
 const first = await built((source) => source);
@@ -114,6 +120,15 @@ const access: TableAccess = {
 };
 const call = (key: string, input: unknown) => access.send({ key, message: { input } }, {});
 const { fuelPerRow } = budgets;
+
+test('two versions of a program differ only in their data, so their rewritten code is shared', () => {
+  const dataSection = 11;
+  const codeOf = ({ bytes }: BuiltProgram) =>
+    [...parseModule(bytes, protocolLimits, 'read').sections]
+      .filter(([id]) => id !== dataSection)
+      .map(([id, { start, end }]) => [id, hash('sha256', bytes.subarray(start, end))]);
+  expect(codeOf(renamed)).toEqual(codeOf(first));
+});
 
 test('an import reads its file for its format, for its types, and once for its rows', async () => {
   await call('setSettings', { percent: 10 });
