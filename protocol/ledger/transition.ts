@@ -220,23 +220,14 @@ function beginBlock(
   const parentRunningMs = cursor.runningMs(header.timeMs);
   skipTime(cursor, seal.timeMs - header.timeMs, rules);
   mark('L17');
-  cursor.setRecent({
-    height: header.height,
-    hash: parent.hash,
-    view: header.view,
-    timeMs: header.timeMs,
-    proposer: header.proposer,
-  });
+  const { height, view, timeMs, proposer } = header;
+  const above = { hash: parent.hash, height, view, timeMs };
+  cursor.setRecent({ ...above, proposer });
   const block: BlockContext = {
     ...seal,
     version: rules.version,
     runningMs: cursor.runningMs(seal.timeMs),
-    parent: {
-      hash: parent.hash,
-      beacon: header.beacon,
-      ...place(header),
-      runningMs: parentRunningMs,
-    },
+    parent: { ...above, beacon: header.beacon, runningMs: parentRunningMs },
   };
   const modules = ledgerModules(rules);
   for (const { begin } of modules) begin?.(cursor, block, rules);
@@ -272,10 +263,6 @@ function idle({ map }: ChainState): BlockWork {
     spent: () => 0,
     end: () => ({ map, ended: [], events: [] }),
   };
-}
-
-function place({ height, view, timeMs }: Header): { height: number; view: number; timeMs: number } {
-  return { height, view, timeMs };
 }
 
 /** A block made by its leader: as many of the offered items as fit and are valid, in order. */
