@@ -221,16 +221,13 @@ function checkFinalHeader(
   }
   mark('V17');
   const { epoch, height } = final;
-  const crossed = `; the validator set changed ${timesText(handovers.length)} between epochs 0 and ${epoch}`;
+  const times = handovers.length === 1 ? 'once' : `${handovers.length} times`;
+  const crossed = `; the validator set changed ${times} between epochs 0 and ${epoch}`;
   return holds(
     `${votes.length} of ${last.seats.length} validators signed block ${height} ` +
       `(${short(headerHash(final))}) as final${epoch === 0 ? '' : crossed}`,
     finality,
   );
-}
-
-function timesText(count: number): string {
-  return count === 1 ? 'once' : `${count} times`;
 }
 
 /** Why a header belongs to another network, or to seats that are not among `sets`; null if it does not. */

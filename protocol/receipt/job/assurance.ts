@@ -10,7 +10,7 @@ import { jointBound, laneBound } from '../../sampling/accept-table.ts';
 import { acceptedRisk, drawBudget } from '../../sampling/plan.ts';
 import { versionAt } from '../../versions.ts';
 import type { HeaderAt, Network, ProvedRecord } from '../finality.ts';
-import { type Policy, policyAdversarial, policyLoss } from '../trust/trust.ts';
+import { type Policy, policyAdversarial, shortfallsOf } from '../trust/trust.ts';
 import { type CheckOutcome, cannotTell, holds } from '../verdict.ts';
 import type { AuditedLane } from './lane.ts';
 import { laneAuditorOf } from './lane-kinds.ts';
@@ -170,10 +170,6 @@ function acceptedBound(
   return acceptedRisk({ ...rules, skippedViews: drawnViews(lane, rules) }, bad);
 }
 
-function waitingAttackText({ blocksUntilWrong: blocks }: Assurance): string {
-  return blocks === null ? '' : `an author among them who may wait needs about ${blocks} blocks; `;
-}
-
 /** Describes the assurance of a result in one sentence, for readers who do not know the protocol. */
 export function plainAssurance(assurance: Assurance): string {
   const { segments = 1 } = assurance;
@@ -213,24 +209,20 @@ export function assuranceSentence(assurance: Assurance): string {
       : boundAtFaulty === null
         ? `; or if ${assurance.faulty} collude`
         : `; with at most ${formatRatio(boundAtFaulty)} if ${assurance.faulty} collude`;
+  const blocks = assurance.blocksUntilWrong;
+  const waiting =
+    blocks === null ? '' : `an author among them who may wait needs about ${blocks} blocks; `;
   return (
     `${summary}; n ${seats}, K ${adversarial}, l ${perLane}, s ${skippedViews}${atFaulty}; ` +
-    `loss ${formatRatio(assurance.loss)} was signed; ${waitingAttackText(assurance)}` +
+    `loss ${formatRatio(assurance.loss)} was signed; ${waiting}` +
     `seats a lane: ${assurance.validators.join(' ')}`
   );
 }
 
 /** The assurance as verbose output shows it. JSON keeps the released wording of `assuranceSentence`. */
 export function assuranceDetails(assurance: Assurance): string {
-  const {
-    tier,
-    seats,
-    adversarial,
-    faulty,
-    bound,
-    boundAtFaulty,
-    blocksUntilWrong: blocks,
-  } = assurance;
+  const { tier, seats, adversarial, faulty, bound, boundAtFaulty } = assurance;
+  const blocks = assurance.blocksUntilWrong;
   if (tier === 'none') return 'the job used tier none, so no second validator checked the result';
   const risk = (colluding: number, probability: Ratio | null): string =>
     probability === null
@@ -253,23 +245,13 @@ export function assuranceDetails(assurance: Assurance): string {
  */
 export function checkPolicy(assurance: Assurance, policy: Policy): CheckOutcome<true> {
   const least = policyAdversarial(policy, assurance.seats);
-  // A reader who accepts unchecked jobs requires no assurance from them.
-  const isUnchecked = assurance.tier === 'none';
   const loss = larger(assurance.loss, assurance.bound ?? zero);
-  const weaker = [
-    (policy.rules?.includes(assurance.rules) ?? true)
-      ? []
-      : [`protocol version ${assurance.rules} is not allowed`],
-    policy.tiers.includes(assurance.tier) ? [] : [`tier ${assurance.tier} is not allowed`],
-    isUnchecked || compare(loss, policyLoss(policy)) <= 0
-      ? []
-      : [`the error probability ${formatRatio(loss)} exceeds your limit of ${policy.loss}`],
-    isUnchecked || assurance.adversarial >= least
-      ? []
-      : [
-          `the number of colluding validators tolerated is ${assurance.adversarial}, but your policy requires ${least}`,
-        ],
-  ].flat();
+  const weaker = shortfallsOf(policy, assurance.rules, assurance.tier, loss);
+  // A reader who accepts unchecked jobs requires no assurance from them.
+  if (assurance.tier !== 'none' && assurance.adversarial < least)
+    weaker.push(
+      `the number of colluding validators tolerated is ${assurance.adversarial}, but your policy requires ${least}`,
+    );
   if (weaker.length > 0) {
     mark('V39');
     return cannotTell(

@@ -410,11 +410,8 @@ function failureOf({ subtasks }: Job, lanes: readonly AuditedLane[]): JobFailure
       return [{ class: result.class, subtask, item: result.item }];
     });
   });
-  const rank = ({ subtask }: JobFailure): number => subtask ?? Number.POSITIVE_INFINITY;
-  return failures.reduce<JobFailure | null>(
-    (lowest, failure) => (lowest === null || rank(failure) < rank(lowest) ? failure : lowest),
-    null,
-  );
+  const rank = ({ subtask }: JobFailure): number => subtask ?? Number.MAX_SAFE_INTEGER;
+  return failures.sort((a, b) => rank(a) - rank(b))[0] ?? null;
 }
 
 /** Adds a finding for each check that was not reached. */

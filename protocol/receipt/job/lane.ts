@@ -249,11 +249,8 @@ function laneFacts({ seats, waves, closed, claim: { mapFuel }, leaves }: Audited
   const leafCount = leaves.length;
   const groups = Object.entries(verdictWords).flatMap(([kind, words]) => {
     const some = seats.filter(({ verdict }) => verdict === kind);
-    return some.length === 0
-      ? []
-      : [
-          `${some.length === 1 ? 'validator' : 'validators'} ${some.map(({ seat }) => seat).join(', ')} ${words}`,
-        ];
+    const noun = some.length === 1 ? 'validator' : 'validators';
+    return some.length === 0 ? [] : `${noun} ${some.map(({ seat }) => seat).join(', ')} ${words}`;
   });
   const drawings = waves.length === 1 ? 'one wave' : `${waves.length} waves`;
   return (

@@ -81,7 +81,9 @@ export function reexecutionPlan(
     for (const { subtask, result } of leaves.slice(0, own))
       acceptedBySubtask.set(subtask, { expected: result, lane });
   }
-  const chosen = chosenSubtasks(subtasks, count, seed);
+  // A uniformly random set of subtasks, in ascending order.
+  const chosen = stream(seed).shuffled(subtasks).slice(0, count);
+  chosen.sort((a, b) => a - b);
   mark('V44');
   return holds(
     `subtasks selected to rerun: ${chosen.join(', ')}`,
@@ -95,12 +97,6 @@ export function reexecutionPlan(
       };
     }),
   );
-}
-
-/** A uniformly random set of subtasks, in ascending order. */
-function chosenSubtasks(subtasks: number, count: number, seed: Uint8Array): readonly number[] {
-  const chosen = stream(seed).shuffled(subtasks).slice(0, count);
-  return chosen.sort((a, b) => a - b);
 }
 
 /**

@@ -1,8 +1,8 @@
 /** The error bound of a table's or a machine's state, and its comparison with the reader's policy. */
 import { mark } from '../../assert.ts';
 import { type AdversaryName, isAsStrong } from '../../job/job.ts';
-import { compare, formatRatio, type Ratio, ratio } from '../../ratio.ts';
-import { type Policy, policyLoss } from '../trust/trust.ts';
+import { formatRatio, type Ratio, ratio } from '../../ratio.ts';
+import { type Policy, shortfallsOf } from '../trust/trust.ts';
 import { type CheckOutcome, cannotTell, holds } from '../verdict.ts';
 
 export type StateTerms = {
@@ -40,19 +40,11 @@ export function termsSentence(terms: StateTerms): string {
 export function checkTerms(terms: StateTerms, policy: Policy): CheckOutcome<true> {
   mark('Z53');
   const { adversary, rules } = terms;
-  const loss = lossOf(terms);
-  const weaker = [
-    (policy.rules?.includes(rules) ?? true) ? [] : [`protocol version ${rules} is not allowed`],
-    policy.tiers.includes('exact') ? [] : ['tier exact is not allowed'],
-    compare(loss, policyLoss(policy)) <= 0
-      ? []
-      : [`the error probability ${formatRatio(loss)} exceeds your limit of ${policy.loss}`],
-    isAsStrong(adversary, policy.adversary)
-      ? []
-      : [
-          `the share of colluding validators tolerated is ${adversary}, but your policy requires ${policy.adversary}`,
-        ],
-  ].flat();
+  const weaker = shortfallsOf(policy, rules, 'exact', lossOf(terms));
+  if (!isAsStrong(adversary, policy.adversary))
+    weaker.push(
+      `the share of colluding validators tolerated is ${adversary}, but your policy requires ${policy.adversary}`,
+    );
   if (weaker.length === 0) return holds(termsSentence(terms), true);
   const because = `the proof for ${terms.subject} is valid, but weaker than the policy in your trust file: ${weaker.join('; ')}`;
   return cannotTell('AUDIT_POLICY', because, true);

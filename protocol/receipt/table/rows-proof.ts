@@ -23,7 +23,6 @@ import {
 } from '../state/audit.ts';
 import { stateProofBytesMax } from '../state/proof.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
-import type { ProofTrace } from '../trace.ts';
 import type { Trust } from '../trust/trust.ts';
 import { type CheckOutcome, fails, holds, reporter, verdictOf } from '../verdict.ts';
 import { headOfEntry, recordOfEntry, type TableAuditOf, type TableFinding } from './audit.ts';
@@ -158,7 +157,11 @@ export function auditRowsProof(
   const entries = states.flatMap(({ proved }) => proved ?? []);
   const isSigned = file !== null && entries.length === states.length;
   const shown = isSigned ? report('table', checkVersion(file.tableVersion, entries)) : null;
-  const rows = shown && report('row', checkRows(file!, shown.root, trace));
+  const checkRows = (proof: DecodedRowsProof, root: Uint8Array) =>
+    proof.format === 2
+      ? checkTrieRows(root, proof.witness, proof.keys, trace)
+      : checkPagedRows(root, proof, trace);
+  const rows = shown && report('row', checkRows(file!, shown.root));
   if (rows) report('policy', checkTerms(rowsTerms(shown, states[0]!), trust!.policy));
   const { verdict, code } = verdictOf(findings);
   return {
@@ -211,17 +214,4 @@ export function checkVersion(
       `a state proof in the file is not for version ${version} of the table`,
     );
   return holds(`the root of version ${version} is proved`, { ...first, untilMs: later.untilMs });
-}
-
-function checkRows(
-  file: DecodedRowsProof,
-  root: Uint8Array,
-  trace: ProofTrace | undefined,
-): CheckOutcome<TaggedRows['rows']> {
-  switch (file.format) {
-    case 2:
-      return checkTrieRows(root, file.witness, file.keys, trace);
-    case 1:
-      return checkPagedRows(root, file, trace);
-  }
 }

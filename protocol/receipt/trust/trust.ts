@@ -31,7 +31,7 @@ import {
   seatCountMin,
   vrfProofBytes,
 } from '../../params.ts';
-import { compare, one, parseDecimal, type Ratio } from '../../ratio.ts';
+import { compare, formatRatio, one, parseDecimal, type Ratio } from '../../ratio.ts';
 import { votesNeeded } from '../../sampling/plan.ts';
 import { TrustError } from '../error.ts';
 import { devSeatCountMax, type KeysOf, seatWith } from './dev-keys.ts';
@@ -122,6 +122,17 @@ export function policyLoss({ loss }: Policy): Ratio {
   const ratio = parseDecimal(loss);
   assert(ratio !== null, 'the loss of a policy is a decimal');
   return ratio;
+}
+
+/** How a proof is weaker than a policy, apart from its adversary. Tier `none` needs no error bound. */
+export function shortfallsOf(policy: Policy, rules: number, tier: Tier, loss: Ratio): string[] {
+  const weaker: string[] = [];
+  if (policy.rules?.includes(rules) === false)
+    weaker.push(`protocol version ${rules} is not allowed`);
+  if (!policy.tiers.includes(tier)) weaker.push(`tier ${tier} is not allowed`);
+  if (tier !== 'none' && compare(loss, policyLoss(policy)) > 0)
+    weaker.push(`the error probability ${formatRatio(loss)} exceeds your limit of ${policy.loss}`);
+  return weaker;
 }
 
 /** The minimum number of `seats` that must have been assumed adversarial. */
@@ -245,10 +256,7 @@ function parseConfirmed(value: unknown): Pick<Renewal, 'epoch' | 'timeMs'> {
   return parseEpochTime(fields(value, at, ['epoch', 'timeMs']), at);
 }
 
-function parseEpochTime(
-  { epoch, timeMs }: Record<string, unknown>,
-  at: string,
-): Pick<Renewal, 'epoch' | 'timeMs'> {
+function parseEpochTime({ epoch, timeMs }: Record<string, unknown>, at: string) {
   return {
     epoch: count(epoch, `${at}.epoch`, 'an epoch number'),
     timeMs: count(timeMs, `${at}.timeMs`, 'milliseconds since 1970'),
@@ -257,11 +265,7 @@ function parseEpochTime(
 
 function parsePolicy(value: unknown): Policy {
   const policy = fields(value, 'policy', ['tiers', 'loss', 'adversary'], 'recent', 'rules');
-  const {
-    tiers: allowed,
-    loss,
-    adversary,
-  } = policy as Record<'tiers' | 'loss' | 'adversary', unknown>;
+  const { tiers: allowed, loss, adversary, recent, rules } = policy;
   if (!Array.isArray(allowed) || !allowed.every((tier) => tiers.includes(tier as Tier)))
     refuse('policy.tiers', `a list of ${tiers.join(', ')}`);
   const ratio = typeof loss === 'string' ? parseDecimal(loss) : null;
@@ -269,7 +273,6 @@ function parsePolicy(value: unknown): Policy {
     refuse('policy.loss', 'a decimal string from 0 to 1, such as "1e-9"');
   if (!adversaryWords.includes(adversary as AdversaryName))
     refuse('policy.adversary', `one of ${adversaryWords.join(', ')}`);
-  const { recent, rules } = policy;
   const isVersion = (one: unknown): boolean => Number.isSafeInteger(one) && (one as number) > 0;
   if (rules !== undefined && !(Array.isArray(rules) && rules.every(isVersion)))
     refuse('policy.rules', 'a list of versions, such as [4]');
