@@ -2,15 +2,7 @@
  * The interfaces between the parts of a node: network, store, blobs, executor, clock.
  *
  * This folder is the lowest layer of `node/`, so any other folder may import it. Its other files are
- * small and mostly independent of each other:
- *
- * - `defaults.ts` has the defaults that the help, the commands and the library share.
- * - `codes.ts` and `exit-codes.ts` define error and exit codes; `system-error.ts` translates system errors.
- * - `async.ts` has timeouts, retries and locks; `fair-queue.ts`, `sorted-set.ts` and `group-by.ts` are containers.
- * - `files.ts` writes files atomically; `folders.ts` and `temporary.ts` create folders.
- * - `text.ts` formats text for output, and `saved-text.ts` reads keys and tokens that users saved.
- * - `crypto.ts` and `sodium.ts` are native versions of the protocol's hashes and signatures.
- * - `heap.ts`, `module-paths.ts` and `node-version.ts` set up the process.
+ * small and mostly independent of each other.
  */
 import type { Verdict } from '../../protocol/errors.ts';
 import type { FoldFuel } from '../../protocol/execution/evaluate.ts';

@@ -5,11 +5,6 @@
  * from an item, `anw_combine`, which merges two values, and optionally `anw_render`, which turns the
  * final value into the result. This folder contains what submitters and verifiers share. The
  * tools that find and build programs are in `node/authoring/`.
- *
- * - `input.ts` reads a file and splits it into items.
- * - `measure.ts` runs a few items, and `failing-lines.ts` finds the lines that cause a failure.
- * - `audit-result.ts` audits a receipt and renders its result.
- * - `machine.ts` runs the steps of a machine.
  */
 import type { ProgramExports } from '../../protocol/wasm/abi.ts';
 import type { Manifest } from '../../protocol/wasm/manifest.ts';

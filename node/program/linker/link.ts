@@ -6,12 +6,8 @@
  *
  * The folder also has the parts that all linkers share: those of WASI commands, output files, SQL and Python.
  *
- * - `instructions.ts` names and encodes instructions, and `sections.ts` reads and encodes sections.
- * - `module.ts` opens a module, and replaces instructions in its functions.
- * - `tree.ts` parses a function body into instructions and their enclosing blocks.
- * - `nesting.ts` reduces the nesting depth of a body.
- * - This file writes a module that consists of the engine, stubs in place of its imports, our own
- *   functions, and a memory.
+ * This file writes a module that consists of the engine, stubs in place of its imports, our own
+ * functions, and a memory.
  *
  * Receipts identify programs by content, so the bytes that this folder writes must not change.
  */

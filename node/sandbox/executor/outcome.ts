@@ -1,5 +1,7 @@
 /** Converts calls of the executor into tasks of a sandbox process, and its replies into outcomes. */
+
 import { assert } from '../../../protocol/assert.ts';
+import { plainBytes } from '../../../protocol/bytes.ts';
 import { tryOrNull } from '../../../protocol/errors.ts';
 import { placeStates } from '../../../protocol/execution/evaluate.ts';
 import { digestBytes, fuelCallMax, ledgerValueBytesMax } from '../../../protocol/params.ts';
@@ -226,10 +228,10 @@ function subtaskOutcome(result: SubtaskResult): SubtaskOutcome {
   const { said } = result;
   return {
     kind: 'done',
-    states: plain(states),
-    hashes: plain(hashes),
-    folds: folds === null ? null : plain(folds),
-    value: value === null ? null : plain(value),
+    states: plainBytes(states),
+    hashes: plainBytes(hashes),
+    folds: folds === null ? null : plainBytes(folds),
+    value: value === null ? null : plainBytes(value),
     combineFailed,
     mapFuel,
     spent,
@@ -243,7 +245,7 @@ export function callOutcome(result: TaskResult): CallOutcome {
     case 'value':
       return {
         kind: 'ok',
-        value: plain(result.value),
+        value: plainBytes(result.value),
         wallMs: result.wallMs,
         fuel: result.fuel,
       };
@@ -274,9 +276,4 @@ export function transactOutcome<Result extends TransactResult>(
 
 function sanitizedLocal<T extends Extract<TaskResult, { readonly kind: 'local' }>>(result: T): T {
   return { ...result, reason: sanitizedLine(result.reason, reasonLengthMax) };
-}
-
-/** A view that is a plain Uint8Array and not a subclass, so that equal bytes compare as equal. */
-function plain({ buffer, byteOffset, byteLength }: Uint8Array): Uint8Array {
-  return new Uint8Array(buffer, byteOffset, byteLength);
 }

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { ProtocolError, tryOrNull } from '../../../protocol/errors.ts';
 import { immediate } from '../../base/async.ts';
 import type { StoredGroup } from '../../base/interfaces.ts';
 import { type Answerer, serveQuestions } from './channel.ts';
@@ -343,12 +343,9 @@ function raiseOomScore(pid: number | undefined): void {
 
 /** The resident memory of a process in bytes; null if the system has no /proc file for it. */
 function residentNow(pid: number | undefined): number | null {
-  try {
-    const [, kilobytes] = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))!;
-    return Number(kilobytes) * 1024;
-  } catch {
-    return null;
-  }
+  const status = tryOrNull(() => readFileSync(`/proc/${pid}/status`, 'utf8'));
+  const match = /^VmRSS:\s+(\d+) kB$/m.exec(status ?? '');
+  return match && Number(match[1]) * 1024;
 }
 
 /**
@@ -356,14 +353,9 @@ function residentNow(pid: number | undefined): number | null {
  * reports it in hundredths of a second.
  */
 function processorMs(pid: number | undefined): number | null {
-  try {
-    const [, user, system] = /^.*\) (?:\S+ ){11}(\d+) (\d+) /s.exec(
-      readFileSync(`/proc/${pid}/stat`, 'utf8'),
-    )!;
-    return 10 * (Number(user) + Number(system));
-  } catch {
-    return null;
-  }
+  const stat = tryOrNull(() => readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  const match = /^.*\) (?:\S+ ){11}(\d+) (\d+) /s.exec(stat ?? '');
+  return match && 10 * (Number(match[1]) + Number(match[2]));
 }
 
 /** {@link processorMs}, cached for up to `ageMsMax`, because a read costs as much as a small item. */

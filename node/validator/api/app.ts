@@ -27,7 +27,7 @@ import { createBacklog } from './back-pressure.ts';
 import { blobRoutes } from './blobs.ts';
 import { chainRoutes } from './chain.ts';
 import type { ApiDeps, ApiLog } from './dependencies.ts';
-import { ApiServerError } from './error.ts';
+import { ApiServerError, malformed } from './error.ts';
 import { type StreamLimits, streamLimits } from './events.ts';
 import { jobRoutes } from './jobs.ts';
 import { machineRoutes } from './machines.ts';
@@ -122,10 +122,8 @@ export function guardedApp(options: GuardOptions, log: ApiLog, routes: readonly 
     const { scope, isRevoked } = admitOrProbe(context.req.raw);
     context.set('scope', scope);
     if (isRevoked !== undefined) endWhenRevoked(context, isRevoked);
-    if (context.req.url.length > urlLengthMax) {
-      const expected = `at most ${urlLengthMax} characters`;
-      throw new ApiServerError({ code: 'API_MALFORMED', at: 'URL', expected });
-    }
+    if (context.req.url.length > urlLengthMax)
+      throw malformed('URL', `at most ${urlLengthMax} characters`);
     await next();
   });
   for (const one of routes) {

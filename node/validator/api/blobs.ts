@@ -26,7 +26,7 @@ import { olderClient } from '../storage/blobs/blob-uses.ts';
 import type { Blobs } from '../storage/blobs/blobs.ts';
 import { bodyChunks, bodyPaces, places } from './body.ts';
 import type { ApiDeps } from './dependencies.ts';
-import { ApiServerError } from './error.ts';
+import { ApiServerError, malformed } from './error.ts';
 import { revealedValues } from './results.ts';
 import { resumableWork } from './resumable.ts';
 import { type ApiEnv, json, type Route, route } from './route.ts';
@@ -71,7 +71,7 @@ export function blobRoutes(deps: ApiDeps): readonly Route[] {
         const set = splitBlobs(bytes);
         if (set === null) {
           const expected = `1 to ${blobSetCountMax} blobs of at most ${smallBlobBytesMax} bytes`;
-          throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
+          throw malformed('body', expected);
         }
         await noteUpload(request, await blobs.putAll(set, { isUpload: true }));
         // The content id of the whole body lets the client check that it arrived intact.
@@ -130,13 +130,11 @@ function listedIds(bytes: Uint8Array): readonly Uint8Array[] {
 function checkIds(ids: readonly Uint8Array[]): readonly Uint8Array[] {
   const wrong = ids.findIndex((id) => !isCid(id));
   if (wrong < 0) return ids;
-  const expected = `a content id of ${cidBytes} bytes`;
-  throw new ApiServerError({ code: 'API_MALFORMED', at: `body[${wrong}]`, expected });
+  throw malformed(`body[${wrong}]`, `a content id of ${cidBytes} bytes`);
 }
 
 function malformedList(): ApiServerError {
-  const expected = `1 to ${itemCountMax} content ids of ${cidBytes} bytes each`;
-  return new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
+  return malformed('body', `1 to ${itemCountMax} content ids of ${cidBytes} bytes each`);
 }
 
 /** Fetches a blob from a peer; if none has it, it counts as unknown. */

@@ -1,7 +1,7 @@
 /** Reads request bodies, with limits on size and time. */
 import { abortable, withTimeout } from '../../base/async.ts';
 import { awakeDeadline, awakeMs } from '../../base/awake.ts';
-import { ApiServerError } from './error.ts';
+import { ApiServerError, malformed } from './error.ts';
 
 /** Limits of one body. */
 export type BodyLimits = {
@@ -21,8 +21,7 @@ export const bodyPaces = { idleMs: 10_000, graceMs: 20_000, bytesPerSecondMin: 2
 export function checkBody(headers: Headers, bytesMax: number): void {
   const length = headers.get('content-length');
   if (length === null) return;
-  if (!/^\d{1,15}$/.test(length))
-    throw new ApiServerError({ code: 'API_MALFORMED', at: 'Content-Length', expected: 'a count' });
+  if (!/^\d{1,15}$/.test(length)) throw malformed('Content-Length', 'a count');
   if (Number(length) > bytesMax) throw new ApiServerError({ code: 'API_BODY_TOO_LARGE', bytesMax });
 }
 

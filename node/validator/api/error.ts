@@ -76,6 +76,11 @@ export class ApiServerError extends ProtocolError<ApiServerErrorDetail> {
   }
 }
 
+/** The error for a part of a request that does not have the expected form. */
+export function malformed(at: string, expected: string, options?: ErrorOptions): ApiServerError {
+  return new ApiServerError({ code: 'API_MALFORMED', at, expected }, options);
+}
+
 /** A refusal by the protocol, with the protocol's error code. */
 export class RulingError extends ProtocolError<{
   readonly code: string;

@@ -14,7 +14,7 @@ import { ForgetError } from '../runtime/forget.ts';
 import type { Backlog } from './back-pressure.ts';
 import { places } from './body.ts';
 import type { ApiDeps } from './dependencies.ts';
-import { ApiServerError, RulingError, refused } from './error.ts';
+import { ApiServerError, malformed, RulingError, refused } from './error.ts';
 import { type LastEvent, openStreams, readEventId, type StreamLimits } from './events.ts';
 import { jobView, unknownJob } from './job-view.ts';
 import { laneRoutes } from './lanes.ts';
@@ -58,12 +58,10 @@ export function jobRoutes(deps: ApiDeps, backlog: Backlog, limits: StreamLimits)
   ];
 }
 
-function malformed(at: string, expected: string, options?: ErrorOptions): never {
-  throw new ApiServerError({ code: 'API_MALFORMED', at, expected }, options);
-}
-
 function lastEvent({ headers }: Request): LastEvent {
-  return readEventId(headers.get('last-event-id') ?? '') ?? malformed('Last-Event-ID', 'a height');
+  const heard = readEventId(headers.get('last-event-id') ?? '');
+  if (heard === null) throw malformed('Last-Event-ID', 'a height');
+  return heard;
 }
 
 function submitRoute({ node, log }: ApiDeps, backlog: Backlog): Route {
@@ -102,16 +100,16 @@ function submitRoute({ node, log }: ApiDeps, backlog: Backlog): Route {
 function idempotencyKey({ headers }: Request): string | null {
   const key = headers.get('idempotency-key');
   if (key !== null && !/^[!-~]{1,255}$/.test(key))
-    malformed('Idempotency-Key', 'one word of at most 255 printable characters');
+    throw malformed('Idempotency-Key', 'one word of at most 255 printable characters');
   return key;
 }
 
 function nameGiven({ headers }: Request): string | null {
   const given = headers.get('job-name');
   if (given === null) return null;
-  const name = isEncoded(given) ? decodeURIComponent(given) : '';
+  const name = tryOrNull(() => decodeURIComponent(given)) ?? '';
   if (name !== '' && name === plainText(name, jobNameMax)) return name;
-  return malformed('Job-Name', `a line of 1 to ${jobNameMax} characters, percent-encoded`);
+  throw malformed('Job-Name', `a line of 1 to ${jobNameMax} characters, percent-encoded`);
 }
 
 async function placesGiven({ headers }: Request, { blobs }: ApiDeps['node']): Promise<Cid | null> {
@@ -119,13 +117,9 @@ async function placesGiven({ headers }: Request, { blobs }: ApiDeps['node']): Pr
   if (given === null) return null;
   const cid = parseCid(given);
   if (cid === null || cidCodec(cid) !== listCodec)
-    malformed('Job-Places', 'the content id of a list');
+    throw malformed('Job-Places', 'the content id of a list');
   if (await blobs.has(cid)) return cid;
   throw new ApiServerError({ code: 'API_BLOB_UNKNOWN', cid: given });
-}
-
-function isEncoded(text: string): boolean {
-  return tryOrNull(() => decodeURIComponent(text)) !== null;
 }
 
 function listRoute({ node }: ApiDeps): Route {
@@ -154,7 +148,7 @@ function listRoute({ node }: ApiDeps): Route {
 /** The function that returned a cursor also validates it. @throws ApiServerError API_MALFORMED */
 export function badCursor(cause: unknown): never {
   if (!(cause instanceof RangeError)) throw cause;
-  return malformed('query cursor', 'a cursor from the previous page', { cause });
+  throw malformed('query cursor', 'a cursor from the previous page', { cause });
 }
 
 function showRoute({ node }: ApiDeps): Route {

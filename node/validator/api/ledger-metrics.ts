@@ -24,17 +24,19 @@ export type LedgerMetricsDeps = {
 const timedOrderCountMax = 8_192;
 const outcomes = ['done', 'failed', 'too_large'] as const;
 
+/** Returns a function that registers a gauge whose value is read on every scrape. */
+export function gaugeAdder(registry: Registry) {
+  const registers = [registry];
+  return (name: string, help: string, read: () => number | Promise<number>): void => {
+    const collect = async (): Promise<void> => gauge.set(await read());
+    const gauge: Gauge = new Gauge({ name, help, registers, collect });
+  };
+}
+
 export function describeLedger(deps: LedgerMetricsDeps, registry: Registry): void {
   const { node, tableGrowth, accounts = [] } = deps;
   const registers = [registry];
-  const gauge = (name: string, help: string, read: () => number | Promise<number>): void => {
-    const one: Gauge = new Gauge({
-      name,
-      help,
-      registers,
-      collect: async () => one.set(await read()),
-    });
-  };
+  const gauge = gaugeAdder(registry);
   const space = (): TableSpace => tableSpaceOf(node, tableGrowth?.() ?? null);
   gauge('anwansi_table_space_used_bytes', 'Total size of all tables.', () => space().usedBytes);
   gauge('anwansi_table_space_limit_bytes', 'The limit on that size.', () => space().limitBytes);

@@ -8,7 +8,12 @@ import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { type App, guardedApp } from './app.ts';
 import type { ApiEvent, ApiLog } from './dependencies.ts';
 import { describeLanes } from './lane-metrics.ts';
-import { countOrders, describeLedger, type LedgerMetricsDeps } from './ledger-metrics.ts';
+import {
+  countOrders,
+  describeLedger,
+  gaugeAdder,
+  type LedgerMetricsDeps,
+} from './ledger-metrics.ts';
 import type { GuardOptions } from './request-guard.ts';
 import { route } from './route.ts';
 import { hearingOf, statusOf } from './status-view.ts';
@@ -59,14 +64,9 @@ export function createMetrics(deps: MetricsDeps): Metrics {
     name: 'anwansi_sandbox_failures_total',
     help: 'Sandbox processes that died or were stuck.',
   });
-  for (const { name, help, read } of [...pageMeasures(deps.node), ...deps.measures]) {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      registers: [registry],
-      collect: async () => gauge.set(await read()),
-    });
-  }
+  const gauge = gaugeAdder(registry);
+  for (const { name, help, read } of [...pageMeasures(deps.node), ...deps.measures])
+    gauge(name, help, read);
   const countJob = countJobs(registry);
   const countAnswer = countAnswers(registry);
   const orders = countOrders(registry);
@@ -93,9 +93,7 @@ function describeNode({ node, software, peers }: MetricsDeps, registry: Registry
     { version: software, node: process.version, network: hex(node.rules.network).slice(0, 16) },
     1,
   );
-  const gauge = (name: string, help: string, read: () => number): void => {
-    const one: Gauge = new Gauge({ name, help, registers, collect: () => one.set(read()) });
-  };
+  const gauge = gaugeAdder(registry);
   const final = () => node.state().final.header;
   gauge('anwansi_node_start_time_seconds', 'Start time of the node.', () => node.startedAt / 1000);
   gauge('anwansi_chain_finalized_height', 'Height of the last final block.', () => final().height);

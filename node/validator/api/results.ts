@@ -15,7 +15,7 @@ import { codeEntry } from '../../base/codes.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import { settleReceipt } from '../../program/audit-result.ts';
 import { folderFiles } from '../../program/files.ts';
-import type { AnwansiNode, FinalBlock } from '../runtime/node-interface.ts';
+import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError, RulingError } from './error.ts';
 import { hasEnded } from './events.ts';
@@ -201,8 +201,10 @@ export function revealedValues(node: Pick<AnwansiNode, 'state' | 'block'>): Reve
     const first = included.length === 0 ? header.height : Math.min(...included);
     const from = Math.max(height, first, header.height - blockCountMax);
     for (let at = from + 1; at <= header.height; at++) {
-      const found = await stored(node, at);
-      if (found === null) return;
+      // A final block may not be on disk yet.
+      const readBlock = async () => (await node.block(at)) ?? undefined;
+      const found = await poll(readBlock, { intervalMs: pollMs, timeoutMs: storedMsMax });
+      if (found === undefined) return;
       for (const { signed } of statementsIn(found.block.items)) {
         const { statement } = signed;
         if (statement.kind !== 'reveal' || statement.value === null) continue;
@@ -223,13 +225,4 @@ export function revealedValues(node: Pick<AnwansiNode, 'state' | 'block'>): Reve
     }
     return values.get(hex(cid)) ?? null;
   };
-}
-
-/** Reads a final block, which may not be on disk yet. Null if it is not there within a second. */
-async function stored(
-  node: Pick<AnwansiNode, 'block'>,
-  height: number,
-): Promise<FinalBlock | null> {
-  const read = async () => (await node.block(height)) ?? undefined;
-  return (await poll(read, { intervalMs: pollMs, timeoutMs: storedMsMax })) ?? null;
 }

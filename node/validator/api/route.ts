@@ -9,7 +9,13 @@ import { type Problem, problemSchema } from '../../api-schema/schemas.ts';
 import { codeEntry } from '../../base/codes.ts';
 import { bodyPaces, checkBody, inTime, readBody } from './body.ts';
 import { explainedBodyError } from './body-fault.ts';
-import { ApiServerError, type ApiServerErrorDetail, apiStatuses, RulingError } from './error.ts';
+import {
+  ApiServerError,
+  type ApiServerErrorDetail,
+  apiStatuses,
+  malformed,
+  RulingError,
+} from './error.ts';
 import type { RequestAccess } from './request-guard.ts';
 
 /** What the server provides in addition to the request; nothing in tests without a socket. */
@@ -108,12 +114,7 @@ function checkScope(declaration: RouteDeclaration, scope: RequestAccess['scope']
 function queryOf(context: Context<ApiEnv>): Record<string, string> {
   const given: Record<string, string> = {};
   for (const [name, values] of Object.entries(context.req.queries())) {
-    if (values.length > 1)
-      throw new ApiServerError({
-        code: 'API_MALFORMED',
-        at: `?${name.slice(0, 40)}`,
-        expected: 'one',
-      });
+    if (values.length > 1) throw malformed(`?${name.slice(0, 40)}`, 'one');
     given[name] = values[0] ?? '';
   }
   return given;
@@ -123,20 +124,14 @@ function checked(schema: z.ZodType, given: unknown, place: string): unknown {
   const read = schema.safeParse(given);
   if (read.success) return read.data;
   const [issue] = read.error.issues;
-  const at = [place, ...(issue?.path ?? [])].join(' ');
-  throw new ApiServerError({
-    code: 'API_MALFORMED',
-    at,
-    expected: issue?.message ?? 'another form',
-  });
+  throw malformed([place, ...(issue?.path ?? [])].join(' '), issue?.message ?? 'another form');
 }
 
 /** Uses only the headers to reject bodies that a cross-origin page could send, or that are too long. */
 function checkContent({ headers }: Request, body: RouteDeclaration['body']): void {
   if (body === undefined) {
     const empty = headers.get('content-length') ?? '0';
-    if (empty !== '0' || headers.has('transfer-encoding'))
-      throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected: 'none' });
+    if (empty !== '0' || headers.has('transfer-encoding')) throw malformed('body', 'none');
     return;
   }
   const type = (headers.get('content-type') ?? '').split(';')[0]!.trim().toLowerCase();

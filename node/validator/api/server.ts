@@ -1,5 +1,6 @@
 /** The HTTP server, with limits on connections, headers and time. */
 
+import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { getRequestListener } from '@hono/node-server';
@@ -7,7 +8,7 @@ import { isLoopback } from '../../base/loopback.ts';
 import { socketSlots } from '../../base/socket-slots.ts';
 import type { App } from './app.ts';
 import type { ApiLog } from './dependencies.ts';
-import { ApiServerError } from './error.ts';
+import { ApiServerError, malformed } from './error.ts';
 import { problemOf, problemResponse, problemType } from './route.ts';
 
 /** The limits of a listener; tests use smaller ones. */
@@ -78,7 +79,10 @@ export async function startApi(options: StartOptions): Promise<Listening> {
   if (allowRemote && (await answersStrangers(app)))
     throw new ApiServerError({ code: 'API_REMOTE_OPEN', host });
   const server = boundedServer(app, limits, log);
-  await listen(server, host, port);
+  await once(server.listen({ host, port }), 'listening').catch((cause: NodeJS.ErrnoException) => {
+    const reason = cause.code ?? cause.message;
+    throw new ApiServerError({ code: 'API_LISTEN', host, port, reason }, { cause });
+  });
   const bound = (server.address() as AddressInfo).port;
   const name = host.includes(':') ? `[${host}]` : host;
   return {
@@ -101,11 +105,7 @@ function boundedServer(app: App, limits: ServerLimits, log: ApiLog): Server {
     overrideGlobalObjects: false,
     // An invalid request line or host never becomes a request.
     errorHandler: (cause) => {
-      const at = 'request line or Host';
-      const error = new ApiServerError(
-        { code: 'API_MALFORMED', at, expected: 'a path of this node' },
-        { cause },
-      );
+      const error = malformed('request line or Host', 'a path of this node', { cause });
       log({ kind: 'connection-refused', reason: error.code });
       return problemResponse(error);
     },
@@ -181,11 +181,7 @@ function refuseConnection(socket: Socket, reason: string): void {
   const long = /HEADER.OVERFLOW$/.test(reason);
   const error = slow
     ? new ApiServerError({ code: 'API_BODY_TOO_SLOW', bytes: 0 })
-    : new ApiServerError({
-        code: 'API_MALFORMED',
-        at: 'request',
-        expected: long ? 'shorter headers' : 'HTTP/1.1',
-      });
+    : malformed('request', long ? 'shorter headers' : 'HTTP/1.1');
   const status = slow ? '408 Request Timeout' : long ? '431 Headers Too Long' : '400 Bad Request';
   const problem = { ...problemOf(error), status: Number(status.slice(0, 3)) };
   const body = `${JSON.stringify(problem)}\n`;
@@ -195,20 +191,6 @@ function refuseConnection(socket: Socket, reason: string): void {
   );
   // Further data is discarded.
   setTimeout(() => socket.destroy(), 500).unref();
-}
-
-async function listen(server: Server, host: string, port: number): Promise<void> {
-  await new Promise<void>((resolve, refuse) => {
-    const failed = (cause: NodeJS.ErrnoException): void => {
-      const reason = cause.code ?? cause.message;
-      refuse(new ApiServerError({ code: 'API_LISTEN', host, port, reason }, { cause }));
-    };
-    server.once('error', failed);
-    server.listen({ host, port }, () => {
-      server.off('error', failed);
-      resolve();
-    });
-  });
 }
 
 async function stopServer(server: Server, stopMs: number): Promise<void> {

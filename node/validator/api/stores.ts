@@ -5,7 +5,7 @@ import { routes } from '../../api-schema/routes/routes.ts';
 import { storeCheckSchema } from '../../api-schema/store-views.ts';
 import { places } from './body.ts';
 import type { ApiDeps } from './dependencies.ts';
-import { ApiServerError } from './error.ts';
+import { malformed } from './error.ts';
 import { unknownJob } from './job-view.ts';
 import { json, type Route, route } from './route.ts';
 
@@ -22,7 +22,7 @@ export function storeRoutes({ node }: ApiDeps): readonly Route[] {
         );
         if (data === undefined) {
           const expected = 'JSON with the account as `submitter`, and names of objects as `urls`';
-          throw new ApiServerError({ code: 'API_MALFORMED', at: 'body', expected });
+          throw malformed('body', expected);
         }
         return json({ refusal: node.storeRefusal(data.urls, data.submitter) });
       }),

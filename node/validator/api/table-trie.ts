@@ -1,4 +1,5 @@
 /** Reads the versions of tables of format 2 for the API. */
+
 import { hex } from '../../../protocol/bytes.ts';
 import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../protocol/lru.ts';
@@ -20,9 +21,10 @@ import { grains, pathQuery, spanQuery } from '../../../protocol/table/trie/view.
 import { answerBytes, pacedWitness } from '../../../protocol/table/trie/witness.ts';
 import { workMsMax } from '../../api-schema/routes/declaration.ts';
 import { cidView } from '../../api-schema/table-views.ts';
-import { runInSlices, turns, withTimeout } from '../../base/async.ts';
+import { runInSlices, turns } from '../../base/async.ts';
 import type { TableRoot } from '../tables/keeping.ts';
 import type { NodeTables, WantedTrie } from '../tables/node-tables.ts';
+import { inTime } from './body.ts';
 import { ApiServerError } from './error.ts';
 import type { IndexedPages, VersionReader } from './version-reader.ts';
 
@@ -40,9 +42,7 @@ function pagesOfStubs(stubs: readonly TrieNode[]): IndexedPages {
 
 /** Rejects unless the work finds something in time. */
 export async function provided<T>({ root }: TableRoot, work: Promise<T | null>): Promise<T> {
-  const found = await withTimeout(work, workMsMax, () => {
-    throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'fetching the rows' });
-  });
+  const found = await inTime(work, workMsMax, 'fetching the rows');
   if (found !== null) return found;
   throw new ApiServerError({ code: 'API_TABLE_UNAVAILABLE', cid: cidView(root) });
 }

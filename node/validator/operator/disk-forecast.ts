@@ -100,7 +100,7 @@ export async function watchDisk(
   measure: () => Promise<DiskState>,
   log: Pick<Log, 'warn'>,
 ): Promise<DiskForecast> {
-  let samples = await readSamples(file).catch((): readonly DiskSample[] => []);
+  let samples = await readSamples(file, sampleSchema).catch((): readonly DiskSample[] => []);
   // A sample from the future was taken before the clock was set back.
   const recentAt = (nowMs: number): readonly DiskSample[] =>
     samples.filter(({ atMs }) => atMs <= nowMs && nowMs - atMs <= sampleAgeMsMax);
@@ -136,10 +136,10 @@ export async function watchDisk(
   };
 }
 
-async function readSamples(file: string): Promise<readonly DiskSample[]> {
+export async function readSamples<T>(file: string, schema: z.ZodType<T>): Promise<readonly T[]> {
   const bytes = await readBounded(file, fileBytesMax);
   if (!(bytes instanceof Uint8Array)) return [];
-  return z.array(sampleSchema).parse(JSON.parse(Buffer.from(bytes).toString()));
+  return z.array(schema).parse(JSON.parse(Buffer.from(bytes).toString()));
 }
 
 /** @param keepDays - The setting `history.keep_days`. */

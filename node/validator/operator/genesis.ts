@@ -5,6 +5,7 @@ import { publicSeat } from '../../../protocol/account/seat.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { possessesVrfKey } from '../../../protocol/crypto/vrf.ts';
+import { isRecord } from '../../../protocol/json.ts';
 import {
   type Genesis,
   genesisCodec,
@@ -226,15 +227,13 @@ export async function readPublicFile(
   const content = await readBounded(file, fileBytesMax);
   if (content === null) return refuse('there is no such file');
   if (content === 'too-long') return refuse(`it has more than ${fileBytesMax} bytes`);
-  let value: unknown;
+  let fields: unknown;
   try {
-    value = JSON.parse(savedText(content) ?? '');
+    fields = JSON.parse(savedText(content) ?? '');
   } catch {
     return refuse('it is not JSON');
   }
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return refuse('it is not a JSON object');
-  const fields = value as Record<string, unknown>;
+  if (!isRecord(fields)) return refuse('it is not a JSON object');
   if (fields.schema !== schema) return refuse(`its schema is not "${schema}"`);
   const names = ['schema', 'publicKey', 'vrfPublicKey', 'possession', ...others];
   const foreign = Object.keys(fields).find((name) => !names.includes(name));

@@ -17,6 +17,7 @@ import {
   hearingOf,
   isBehindChain,
   keyWarning,
+  type Reason,
   restoreWarning,
   rulesWarning,
 } from '../api/status-view.ts';
@@ -41,10 +42,7 @@ export async function findingsOf(deps: FindingDeps): Promise<readonly Finding[]>
     ...stoppedFinding(deps),
     await diskFinding(deps),
     ...flushFinding(deps),
-    ...damageFinding(deps),
-    ...haltFinding(deps),
-    ...restoreFinding(deps),
-    ...keyFinding(deps),
+    ...warningFindings(deps),
     ...rulesFinding(deps),
     ...storeFinding(deps),
     ...laneFindings(deps.node, Date.now()),
@@ -104,43 +102,27 @@ function flushFinding({ directory }: FindingDeps): readonly Finding[] {
   ];
 }
 
-function damageFinding({ node }: FindingDeps): readonly Finding[] {
-  const warning = damageWarning(node);
-  if (warning === null) return [];
-  const { meaning: cause, remedy } = warning;
-  const consequence =
+/** The warnings of the node's status, each with its consequence. */
+function warningFindings({ node }: FindingDeps): readonly Finding[] {
+  const finding = (
+    name: string,
+    state: Finding['state'],
+    warning: Reason | null,
+    consequence: string,
+  ) =>
+    warning === null
+      ? []
+      : [{ name, state, cause: warning.meaning, consequence, remedy: warning.remedy }];
+  const ofDamage =
     'Damaged data is never used. Requests that need it can fail until it is repaired.';
-  return [{ name: 'damage', state: 'warning', cause, consequence, remedy }];
-}
-
-function haltFinding({ node }: FindingDeps): readonly Finding[] {
-  const warning = haltWarning(node);
-  if (warning === null) return [];
-  const { meaning: cause, remedy } = warning;
-  const consequence = 'No block becomes final, so no restore can end.';
-  return [{ name: 'halt', state: 'failed', cause, consequence, remedy }];
-}
-
-function restoreFinding({ node }: FindingDeps): readonly Finding[] {
-  const warning = restoreWarning(node);
-  if (warning === null) return [];
-  const { meaning, remedy } = warning;
-  const consequence = 'Its own seat counts as missing until then.';
-  return [{ name: 'restore', state: 'warning', cause: meaning, consequence, remedy }];
-}
-
-/** A warning that another process may be using the key; empty if there is no sign of that. */
-function keyFinding({ node }: FindingDeps): readonly Finding[] {
-  const warning = keyWarning(node, Date.now());
-  if (warning === null) return [];
+  const ofHalt = 'No block becomes final, so no restore can end.';
+  const ofRestore = 'Its own seat counts as missing until then.';
+  const ofKey = 'Two processes with one key could sign two different votes, which is slashed.';
   return [
-    {
-      name: 'key',
-      state: 'warning',
-      cause: warning.meaning,
-      consequence: 'Two processes with one key could sign two different votes, which is slashed.',
-      remedy: warning.remedy,
-    },
+    ...finding('damage', 'warning', damageWarning(node), ofDamage),
+    ...finding('halt', 'failed', haltWarning(node), ofHalt),
+    ...finding('restore', 'warning', restoreWarning(node), ofRestore),
+    ...finding('key', 'warning', keyWarning(node, Date.now()), ofKey),
   ];
 }
 

@@ -1,6 +1,7 @@
 /** Locks a key on this computer, so that no second process signs with it. */
+import { once } from 'node:events';
 import { lstat } from 'node:fs/promises';
-import { type AddressInfo, connect, createServer, type Server } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
@@ -90,27 +91,16 @@ async function lockByName(name: string, directory: string): Promise<Hold> {
     socket.unref().end(holder);
   });
   try {
-    await listening(server, path);
+    await once(server.listen(path), 'listening');
   } catch (cause) {
     if (systemCode(cause) !== 'EADDRINUSE') throw cause;
     throw new OperatorError({ code: 'KEY_LOCKED', ...(await holderOf(path)) }, cause);
   }
-  server.unref();
+  // A connection that breaks while it is accepted must not end the process.
+  server.on('error', () => undefined).unref();
   return {
     release: () => new Promise((resolve) => void server.close(() => resolve())),
   };
-}
-
-function listening(server: Server, path: string): Promise<AddressInfo | string | null> {
-  return new Promise((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(path, () => {
-      server.off('error', reject);
-      // A connection that breaks while it is accepted must not end the process.
-      server.on('error', () => undefined);
-      resolve(server.address());
-    });
-  });
 }
 
 type Holder = { readonly processId: number | null; readonly directory: string | null };

@@ -95,12 +95,9 @@ function otherContent(text: string | null): string {
  */
 export async function checkPrivate(path: string): Promise<void> {
   if (process.platform === 'win32' || isCredential(path)) return;
-  let found: Awaited<ReturnType<typeof stat>>;
-  try {
-    found = await stat(path);
-  } catch (cause) {
+  const found = await stat(path).catch((cause: unknown) => {
     throw fileError(path, cause);
-  }
+  });
   if ((found.mode & othersMask) === 0) return;
   const mode = (found.mode & 0o777).toString(8).padStart(3, '0');
   throw new OperatorError({

@@ -410,10 +410,7 @@ export function nothingOpened(): OpenResources {
   let closing: Promise<readonly unknown[]> | null = null;
   return {
     add: (part, close) => void resources.push({ part, close }),
-    closeAll: (msMax) => {
-      closing ??= closeEach(resources, msMax);
-      return closing;
-    },
+    closeAll: (msMax) => (closing ??= closeEach(resources, msMax)),
   };
 }
 

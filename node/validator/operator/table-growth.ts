@@ -4,21 +4,22 @@
  * The node samples their total size once an hour of chain time, so replaying old blocks does not look
  * like fast growth. A file keeps the samples of the last week across restarts.
  */
+
 import { z } from 'zod';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
 import type { Finding, TableSpace } from '../../api-schema/schemas.ts';
 import { tableSpaceText } from '../../api-schema/table-space-text.ts';
-import { readBounded, writeWhole } from '../../base/files.ts';
+import { writeWhole } from '../../base/files.ts';
 import { reasonOf } from '../api/status-view.ts';
 import { usedTableBytes } from '../api/table-space-view.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
+import { readSamples } from './disk-forecast.ts';
 import type { Log } from './log.ts';
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
 /** A week includes both busy and quiet days. */
 const sampleAgeMsMax = 7 * dayMs;
-const fileBytesMax = 64 * 1024;
 
 const sampleSchema = z.object({ atMs: z.number(), bytes: z.number() });
 export type TableSample = z.infer<typeof sampleSchema>;
@@ -60,7 +61,7 @@ export async function watchTableGrowth(
   node: Pick<AnwansiNode, 'watch'>,
   log: Pick<Log, 'warn'>,
 ): Promise<TableGrowth> {
-  let samples = await readSamples(file).catch((): readonly TableSample[] => []);
+  let samples = await readSamples(file, sampleSchema).catch((): readonly TableSample[] => []);
   let rate = growthPerDay(samples);
   let saving = Promise.resolve();
   const sample = ({ header: { timeMs }, map }: ChainState): void => {
@@ -85,12 +86,6 @@ export async function watchTableGrowth(
       };
     },
   };
-}
-
-async function readSamples(file: string): Promise<readonly TableSample[]> {
-  const bytes = await readBounded(file, fileBytesMax);
-  if (!(bytes instanceof Uint8Array)) return [];
-  return z.array(sampleSchema).parse(JSON.parse(Buffer.from(bytes).toString()));
 }
 
 export function tableSpaceFinding(space: TableSpace): Finding {

@@ -67,11 +67,12 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
   let stopped = false;
   // The write of the current step. A failed write stays here, because that state will never be on disk.
   let writing: Promise<void> | null = null;
-  let fail: (reason: unknown) => void = () => undefined;
-  const failed = new Promise<never>((_, reject) => {
-    fail = reject;
-  });
+  const { promise: failed, reject } = Promise.withResolvers<never>();
   failed.catch(() => undefined);
+  const fail = (error: unknown): void => {
+    stopped = true;
+    reject(error);
+  };
 
   // First store everything in one atomic batch: nothing is sent before it is durable (VR5).
   const performAll = async (effects: readonly Effect[]): Promise<void> => {
@@ -118,7 +119,6 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     try {
       while (queue.length > 0 && !stopped) await performAll(stepGroup());
     } catch (error) {
-      stopped = true;
       fail(error);
     } finally {
       running = null;
@@ -133,10 +133,7 @@ export function drive(booted: Stepped, { store, keeper, clock, perform }: Driver
     return true;
   };
 
-  running = performAll(booted.effects).then(run, (error: unknown) => {
-    stopped = true;
-    fail(error);
-  });
+  running = performAll(booted.effects).then(run, fail);
   return {
     state: () => state,
     whenWritten: async (read) => {
@@ -211,21 +208,14 @@ const sleepMsMax = 5_000;
 
 /** The machine's clock. */
 export function systemClock(): Clock {
-  let timer: NodeJS.Timeout | null = null;
+  let timer: NodeJS.Timeout | undefined;
   return {
     now: () => Date.now(),
     wake: (at, callback) => {
-      if (timer !== null) clearTimeout(timer);
-      const wait = Math.min(Math.max(at - Date.now(), 0), sleepMsMax);
-      timer = setTimeout(() => {
-        timer = null;
-        callback();
-      }, wait);
+      clearTimeout(timer);
+      timer = setTimeout(callback, Math.min(Math.max(at - Date.now(), 0), sleepMsMax));
     },
-    stop: () => {
-      if (timer !== null) clearTimeout(timer);
-      timer = null;
-    },
+    stop: () => clearTimeout(timer),
   };
 }
 

@@ -1,5 +1,7 @@
 /** What distinguishes one job from another in a list: its program, its parameters, its name. */
+
 import { hex } from '../../../protocol/bytes.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { type Recent, recent } from '../../../protocol/lru.ts';
 import { programManifest } from '../../../protocol/wasm/manifest.ts';
 import type { Store } from '../../base/interfaces.ts';
@@ -37,7 +39,8 @@ export function jobLabels(
     // The program may arrive later, so only successful reads are cached.
     const bytes = await blobs.read(cid).catch(() => null);
     if (bytes === null) return null;
-    const name = nameIn(bytes);
+    // An invalid program has no name.
+    const name = tryOrNull(() => programManifest(bytes).name) ?? '';
     programs.set(hex(cid), name);
     return name === '' ? null : name;
   };
@@ -54,13 +57,4 @@ export function jobLabels(
       parameters,
     };
   };
-}
-
-/** The name in a program's manifest; empty for an invalid program. */
-function nameIn(bytes: Uint8Array): string {
-  try {
-    return programManifest(bytes).name;
-  } catch {
-    return '';
-  }
 }

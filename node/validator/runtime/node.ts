@@ -47,7 +47,7 @@ import type { ReplicaState } from '../../../protocol/replica/state.ts';
 import { judgeRules, readGossip } from '../../../protocol/replica/validate-gossip.ts';
 import { featuresOf, latestRules, versionAt } from '../../../protocol/versions.ts';
 import { awakeMs } from '../../base/awake.ts';
-import type { NetworkHandlers, StoreChange, Topic } from '../../base/interfaces.ts';
+import type { NetworkHandlers, StoreChange } from '../../base/interfaces.ts';
 import { answerBlob } from '../network/fetch/blob-fetch.ts';
 import { judging } from '../network/gossip/gossip-judge.ts';
 import { seatConnections } from '../network/peers/seat-connections.ts';
@@ -387,8 +387,8 @@ function gossipListener(
   );
   return {
     judge: withoutGuestJobs(byChain, (peer) => deps.network.isGuest?.(peer) ?? false),
-    heard: (topic, bytes, from, sentMs) => {
-      const vote = hear(deps, driver, { topic, bytes, from, sentMs });
+    heard: (...heard) => {
+      const vote = hear(deps, driver, ...heard);
       if (vote !== null && vote.seat === driver.state().rules.seat)
         track(noteUnknownVote(deps, driver.state(), vote));
     },
@@ -504,13 +504,6 @@ function announcePending({ pending }: NodeDeps, driver: Driver, { header, map }:
   }
 }
 
-type Heard = {
-  readonly topic: Topic;
-  readonly bytes: Uint8Array;
-  readonly from: string;
-  readonly sentMs: number | undefined;
-};
-
 /** Remaps per-seat data to the seat numbers of a new epoch. */
 function renumber(deps: NodeDeps, before: readonly Seat[], state: ReplicaState): void {
   const { seats } = state.rules.ledger;
@@ -533,7 +526,8 @@ function seatClocks(state: ReplicaState): SeatClocks {
 }
 
 /** Passes a message to the replica. Returns its vote of the current epoch: of a certificate, our own. */
-function hear(deps: NodeDeps, driver: Driver, { topic, bytes, from, sentMs }: Heard): Vote | null {
+function hear(deps: NodeDeps, driver: Driver, ...heard: Parameters<NetworkHandlers['heard']>) {
+  const [topic, bytes, from, sentMs] = heard;
   const message = readGossip(topic, bytes);
   const isVote = message?.topic === 'votes' && message.ballot.kind === 'vote';
   // Seat numbers differ between epochs.

@@ -202,9 +202,7 @@ export function createRedial(
     wanted: () =>
       entries()
         .filter(({ peer }) => peer !== self)
-        .map(({ peer, targets, reason }) => {
-          return { id: peer, addresses: targets.map((target) => target.toString()), reason };
-        }),
+        .map(({ peer, targets, reason }) => ({ id: peer, addresses: targets.map(String), reason })),
     stop: async () => {
       dialler.stopping.abort();
       for (const entry of known.values()) {

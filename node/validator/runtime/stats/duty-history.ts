@@ -3,14 +3,6 @@
  *
  * This folder has what a node records for its operator. None of it affects consensus.
  *
- * - This file derives the rows from final blocks and reads them back in pages. `duty-row.ts` is the
- *   stored format, and `duty-outcome.ts` describes how one draw ended and what it was paid.
- * - `observed-lane.ts` is how these files and the API see a lane of any kind.
- * - `duty-summary.ts` summarizes the latest draws.
- * - `dissent.ts` counts how often each seat and each program has disagreed with accepted results.
- * - `lane-turns.ts` notices seats that certificates always pass over, or that they outvote.
- * - `clocks.ts` compares this computer's clock with the clocks of other seats.
- *
  * A row is rewritten whenever its lane changes, so it always shows the latest final state.
  */
 

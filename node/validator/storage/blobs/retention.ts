@@ -172,11 +172,7 @@ const keptSubmissionMs = 7 * 24 * 3_600_000;
  */
 export async function prune(store: Store, { header, map }: ChainState): Promise<number> {
   const view = Math.max(0, header.view - keptViewCount);
-  const below: readonly (readonly [Bucket, Uint8Array])[] = [
-    ['ballot', uint64(view)],
-    ['proposal', uint64(view)],
-    ['tree', uint64(view)],
-  ];
+
   let removed = 0;
   const remove = async (bucket: Bucket, keys: readonly Uint8Array[]): Promise<void> => {
     if (keys.length === 0) return;
@@ -185,28 +181,20 @@ export async function prune(store: Store, { header, map }: ChainState): Promise<
     mark('B11');
     removed += keys.length;
   };
-  for (const [bucket, to] of below)
+  const removeWhere = async (
+    bucket: Bucket,
+    isOld: (key: Uint8Array) => boolean,
+    to?: Uint8Array,
+  ) => {
     for await (const page of pages(store, bucket, new Uint8Array(0), to))
-      await remove(
-        bucket,
-        page.map(([key]) => key),
-      );
+      await remove(bucket, page.map(([key]) => key).filter(isOld));
+  };
+  for (const bucket of ['ballot', 'proposal', 'tree'] as const)
+    await removeWhere(bucket, () => true, uint64(view));
   // Vote keys begin with the epoch, so they cannot be selected by a range of views.
-  for await (const page of pages(store, 'vote', new Uint8Array(0))) {
-    const old = page.filter(([key]) => compareBytes(key.subarray(8, 16), uint64(view)) < 0);
-    await remove(
-      'vote',
-      old.map(([key]) => key),
-    );
-  }
+  await removeWhere('vote', (key) => compareBytes(key.subarray(8, 16), uint64(view)) < 0);
   const cursor = new StateCursor(map);
-  for await (const page of pages(store, 'statement', new Uint8Array(0))) {
-    const ended = page.filter(([key]) => cursor.job(key.subarray(0, digestBytes))?.ended != null);
-    await remove(
-      'statement',
-      ended.map(([key]) => key),
-    );
-  }
+  await removeWhere('statement', (key) => cursor.job(key.subarray(0, digestBytes))?.ended != null);
   for await (const { id, key } of expiredSubmissions(store, cursor, header.timeMs)) {
     await remove('submission', [id]);
     for (const bucket of ['name', 'places'] as const)

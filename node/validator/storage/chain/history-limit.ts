@@ -76,11 +76,7 @@ export async function pruneHistory(
   }
   const remove: Remove = async (rows) => {
     options.signal.throwIfAborted();
-    if (rows.length > 0)
-      await store.batch(
-        rows.map(([bucket, key]) => ({ bucket, key, value: null })),
-        { durable: false },
-      );
+    if (rows.length > 0) await removeRows(store, rows);
   };
   const neededByJobs = await pruneJobs(store, chain, { start, limitMs }, remove);
   const first = Math.min(
@@ -131,16 +127,17 @@ export async function pruneGroupJobs(
     // After a long outage, a job can be this old and still be running.
     if (new StateCursor(map).job(id) !== null) continue;
     mark('B48');
-    const rows = await jobRows(store, id);
-    await store.batch(
-      rows.map(([bucket, key]) => ({ bucket, key, value: null })),
-      { durable: false },
-    );
+    await removeRows(store, await jobRows(store, id));
   }
 }
 
 type StoredRow = readonly [Bucket, Uint8Array];
 type Remove = (rows: readonly StoredRow[]) => Promise<void>;
+
+function removeRows(store: Store, rows: readonly StoredRow[]): Promise<void> {
+  const changes = rows.map(([bucket, key]) => ({ bucket, key, value: null }));
+  return store.batch(changes, { durable: false });
+}
 
 /** The height after the last stored block that is older than a time. The history may have gaps. */
 async function firstHeightSince(store: Store, timeMs: number, top: number): Promise<number> {

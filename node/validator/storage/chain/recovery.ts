@@ -53,13 +53,10 @@ export async function readKept(
   noteKey: KeyListener = () => undefined,
   written: StateMap | null = null,
 ): Promise<Kept> {
-  const damaged = (): never => {
-    throw new StorageError({ code: 'STORE_CORRUPT', directory });
-  };
   try {
     if (seat !== undefined) await refuseOtherSeat(store, directory, seat);
     const top = await readFinal(store, noteKey, written);
-    if (top === 'damaged') return damaged();
+    if (top === 'damaged') throw new StorageError({ code: 'STORE_CORRUPT', directory });
     const view = top === null ? 0 : top.final.header.view;
     // If this epoch has ended, the votes of the next epoch have higher views as well.
     const from = concatBytes(uint64(top === null ? 0 : top.final.header.epoch), uint64(view + 1));
@@ -225,8 +222,5 @@ async function readAll<T>(
 }
 
 function distinct(blocks: readonly SealedBlock[]): readonly SealedBlock[] {
-  const seen = new Map<string, SealedBlock>();
-  for (const block of blocks)
-    seen.set(Buffer.from(headerHash(block.header)).toString('hex'), block);
-  return [...seen.values()];
+  return [...new Map(blocks.map((block) => [hex(headerHash(block.header)), block])).values()];
 }

@@ -1,11 +1,6 @@
 /**
  * Keeps the tables of format 1, whose root names a list of pages. The pages are in the page store.
  *
- * - `page-supply.ts` gets lists and pages, and `read-ahead.ts` batches the reads of a step.
- * - `hold.ts` stores the seat's share of each version.
- * - `copies.ts` asks the holders which pages they have.
- * - `page-delta.ts` describes a page by its changed rows, for peers and for `page-differences.ts`.
- *
  * This file implements the interface of `../keeping.ts`, and accepts lost pages from clients.
  */
 
