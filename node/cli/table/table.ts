@@ -34,7 +34,6 @@ import {
   printResult,
   programOf,
   tableArgument as table,
-  tableArgument,
   tableOptions,
   textOption,
   withTables,
@@ -51,7 +50,7 @@ const restore = defineCommand({
   summary: 'Restore lost data from an export. This is free, and changes no row.',
   examples: [['anwansi table restore shop shop.jsonl', 'Use a file that `table export` wrote.']],
   arguments: {
-    table: tableArgument,
+    table,
     file: { kind: 'source', describe: 'The export, in any format of `table export`.' },
   },
   options: tableOptions,
@@ -251,7 +250,7 @@ const convert = defineCommand({
   writes: true,
   summary: 'Convert your table to format 2, with the same rows and address.',
   examples: [['anwansi table convert bank', 'This cannot be undone.']],
-  arguments: { table: tableArgument },
+  arguments: { table },
   options: { ...tableOptions, priceLimit, receipt: fileOption('Output file for the receipt.') },
   run: (context, values) =>
     withTables(context, values, 'write', async ({ tables, table }) => {

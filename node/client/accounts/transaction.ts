@@ -7,9 +7,6 @@
  * - A *bid* is the transaction signed with one price. A higher one replaces it when the price rises.
  * - A node may restart and forget a pending transaction. The client then submits it again.
  * - A node may lie. A transaction counts as gone, and is signed again, only with a proof from `fate.ts`.
- * - `signer.ts` asks the account's keys for a signature, and checks it.
- * - `identifiers.ts` rejects an id that was pasted in place of a public key.
- * - `addresses.ts` publishes and looks up signed address records.
  */
 
 import {

@@ -6,6 +6,7 @@ import type { TableHead, TransitionRequest } from '../../../protocol/ledger/tabl
 import type { Cid } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
 import { transactExport } from '../../../protocol/wasm/abi.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { abortable, wholeWithin } from '../../base/async.ts';
@@ -16,13 +17,17 @@ import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
 import { askAnyNode } from '../http/any-node.ts';
 import { ApiError } from '../http/error.ts';
 import type { Client, Status } from '../http/http.ts';
-import { hasLargeOrders } from './order/basis.ts';
 import type { KnownProgram, TableEntry, TableSession } from './session.ts';
 
 export type { TableEntry };
 
 /** The first one that a program exports is its default. */
 export const tableEntries: readonly TableEntry[] = ['transact', 'step'];
+
+/** Without a status, the answer is that of the network's first rules. */
+export function hasLargeOrders({ genesis }: TableSession, status?: Pick<Status, 'rules'>): boolean {
+  return featuresOf(status?.rules ?? genesis.version).largeOrders;
+}
 
 /** A program without `transact` is taken to have a step, as the ledger does. */
 export function knownProgram(bytes: Uint8Array): KnownProgram {

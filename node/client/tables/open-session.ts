@@ -7,6 +7,7 @@ import { devAccountSeed, type KeysOf } from '../../../protocol/receipt/trust/dev
 import { isDevGenesis, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { featuresOf } from '../../../protocol/versions.ts';
 import { sharedSignal } from '../../base/async.ts';
+import { withoutRepeats } from '../../base/text.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
@@ -30,7 +31,6 @@ export async function sessionOn(
   { suite, keysOf }: HostCrypto,
 ): Promise<TableSession> {
   const { node, keys: given, onAdvice = console.warn } = options;
-  const advised = new Set<string>();
   const signal = sharedSignal(options.signal);
   const [genesis, status] = await Promise.all([
     trustedGenesis(node, trustOf(options.trust), signal),
@@ -53,11 +53,7 @@ export async function sessionOn(
     priceLimit: options.priceLimit,
     onLowBalance: options.onLowBalance,
     allowOtherRows: options.allowOtherRows,
-    advise: (advice) => {
-      if (advised.has(advice)) return;
-      advised.add(advice);
-      onAdvice(advice);
-    },
+    advise: withoutRepeats(onAdvice),
     warnOfSpace: spaceWarner(onAdvice),
     retryPolicy: retryPolicyOf(options),
     genesis,

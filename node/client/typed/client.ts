@@ -4,13 +4,7 @@
  * The caller's copy of the definition gives only names, types, hints and the defaults of rows: every decision
  * comes from the program that is installed.
  * The other files here therefore work by name, and also serve the command line.
- *
- * - `calls.ts` sends transactions and signed calls, with `hints.ts`, and `bulk-calls.ts` and `import/` the batches that are split.
- * - `reads.ts` reads proved rows and runs queries on them, with `stand-ins.ts`. `collections.ts` reads collections with it
- *   and `outline.ts`, and `events.ts` follows a stream.
- * - `declared.ts` and `input-checks.ts` refuse what the caller's copy could get wrong, if the installed program differs.
- * - `watch-methods.ts` makes those reads live, with `live.ts` and `read-set.ts`.
- * - All of them reach the table through `access.ts`, which `network.ts` and the table in memory implement.
+ * They reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
 import { demand, taking } from '../../definition/checks.ts';
 import { probe } from '../../definition/schemas.ts';

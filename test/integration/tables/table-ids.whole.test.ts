@@ -223,7 +223,7 @@ test('a late repeat only looks for the outcome, and no false time extends the wi
     node: { ...hiding(), submitTransaction, status: shifted(-70_000) },
   });
   const genesis = { ...session.genesis, seats: session.genesis.seats.toReversed() };
-  const hooks = { check: () => {}, keep: () => {}, fate: new WriteFate({ hasId: true }) };
+  const hooks = { keep: () => {}, fate: new WriteFate({ hasId: true }) };
   const order = {
     id: 'behind',
     table: tables.address('bank'),

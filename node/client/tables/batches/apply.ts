@@ -155,7 +155,6 @@ async function applyWithId(
     table,
     batch,
     ticketMs: earlier?.firstSentMs,
-    check: (head) => checkAccepted(session, head, options),
     keep: (ticket) => tickets?.set(name, { ...ticket, ...request, firstSentMs }),
     fate,
   });
@@ -345,8 +344,7 @@ async function sendAsOrder(
   attempt: WriteAttempt,
 ): Promise<AttemptResult> {
   assert(batch !== null, 'an order has messages');
-  const check = (head: TableHead): void => checkAccepted(session, head, options);
-  const sent = await sendBatchOrder(session, { ...options, table, batch, check }, attempt);
+  const sent = await sendBatchOrder(session, { ...options, table, batch }, attempt);
   if (sent === null) return { outcome: { kind: 'needs-bulk' } };
   return { outcome: orderOutcome(sent), ended: sent };
 }

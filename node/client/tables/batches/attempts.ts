@@ -101,7 +101,7 @@ function hasSpentBudget({ budget }: WriteAttempt, outcome: OrderEnded): boolean 
 
 function afterOrder(attempt: WriteAttempt, outcome: OrderEnded): WriteAttempt | null {
   const { code, workCost, isOfTransactions, mayBeLarge } = outcome;
-  // What follows a writer's transactions is decided by `recoveryOf`.
+  // What follows a writer's transactions is decided by `CallPacker.failed`.
   if (isOfTransactions && attempt.caller === 'writer') return null;
   const budget = attempt.budget && attempt.budget - workCost;
   // The order has exceeded limits that its caller did not choose.

@@ -1,7 +1,6 @@
 /** Sends a batch as an order, with the terms that its entry point needs. */
 
 import { hex } from '../../../../protocol/bytes.ts';
-import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
 import {
   notSmallCode,
@@ -18,9 +17,9 @@ import { nullIfFailed } from '../../http/error.ts';
 import { transactionTerms } from '../calls/network.ts';
 import type { PackOptions } from '../calls/queue.ts';
 import { assumedFuel, declaredFuel, isLight } from '../calls/size.ts';
-import { entryFor } from '../entry.ts';
+import { checkAccepted, entryFor, hasLargeOrders } from '../entry.ts';
 import { keepsOrderSmall } from '../legacy/paged-writes.ts';
-import { hasLargeOrders, UnfitOrder } from '../order/basis.ts';
+import { UnfitOrder } from '../order/basis.ts';
 import { adviseOfExpiry, orderBudget } from '../order/budget.ts';
 import { type OrderRequest, type OrderTerms, sendOrder } from '../order/send.ts';
 import { failureCodeOf, isOfTransactions } from '../read/outcomes.ts';
@@ -41,8 +40,6 @@ type CallerOptions = 'expected' | 'fuel' | 'budget' | 'rounds' | 'entry' | 'prog
 export type BatchOrder = Pick<TransitionOptions, CallerOptions> &
   Pick<OrderRequest, 'table' | 'sharedTag'> & {
     readonly batch: TableBatch;
-    /** Throws a TableError if the table would refuse the batch. */
-    readonly check: (head: TableHead) => void;
     /** Called before each transaction is sent. */
     readonly keep: (ticket: BatchTicket) => unknown;
     readonly fate: WriteFate;
@@ -169,7 +166,7 @@ async function termsOf(
     throw hasLargeOrders(session, basis.status)
       ? new UnfitOrder(notSmallCode, 'the batch does not fit into an order')
       : wrongAnswer('a state without large orders, after one with them');
-  request.check(basis.head);
+  checkAccepted(session, basis.head, request);
   const entry = await entryFor(session, basis.head, { batch, entry: request.entry });
   const isLarge = mayBeLarge && orderSizeOf(fuelMax).size === 'large';
   // With the default fuel, a message that needs more gives TABLE_NOT_SMALL, so no sample is needed.

@@ -1,13 +1,10 @@
 /** Turns the receipt of a batch into its result or its error, with its cost and the outcomes of its messages. */
-import { unhex } from '../../../../protocol/bytes.ts';
 import { type TransitionView, transitionView } from '../../../api-schema/table-views.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { failureOf, fetchOutcomes, type TransactionReply } from '../read/outcomes.ts';
 import { nullIfUnavailable, type ProvedRecord, type TableRefusal } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
-import type { BatchTicket } from '../write-types.ts';
 import { type BatchCost, type CostItems, sumOfCosts } from './cost.ts';
-import { followBatch } from './follow.ts';
 
 /** A complete transition, as its audited receipt shows it. */
 export type AppliedBatch = NonNullable<TransitionView['after']> &
@@ -48,12 +45,6 @@ export type AppliedPiece = AppliedBatch & {
 
 /** An order or a bulk batch that has ended, and the price of its transaction if that is known. */
 export type BatchAttempt = { readonly proved: ProvedRecord; readonly price: bigint | null };
-
-/** Returns null if the ticket's batch was never ordered. @throws TableError if its transition failed */
-export async function outcomeOf(session: TableSession, ticket: BatchTicket) {
-  const proved = await followBatch(session, ticket);
-  return proved && resultOf(session, unhex(ticket.table)!, proved, null);
-}
 
 export async function costOf(
   { ask }: TableSession,

@@ -27,8 +27,8 @@ import {
 } from '../calls/packer.ts';
 import { WriteQueue, type WriterDeps } from '../calls/queue.ts';
 import { CountSearch, declaredFuel, rememberedCount } from '../calls/size.ts';
+import { hasLargeOrders } from '../entry.ts';
 import { checkCall } from '../options.ts';
-import { hasLargeOrders } from '../order/basis.ts';
 import { checkDeadline } from '../order/deadline.ts';
 import { tableWideCodes, tooLargeCodes } from '../order/retry.ts';
 import type { MessageOutcomes } from '../read/outcomes.ts';

@@ -90,11 +90,20 @@ export async function report(
   applied: AppliedPack,
 ): Promise<void> {
   const { version, receipt } = applied;
-  const outcomes = await awaitOutcomes(deps, applied, messages.length).catch((error: unknown) => {
+  let outcomes: MessageOutcomes = applied;
+  try {
+    for (let tries = 0; outcomes.refusals === null && tries < outcomeRetries.count; tries++)
+      outcomes = await wait(outcomeRetries.ms, deps.signal).then(() => deps.outcomesOf(applied));
+    if (outcomes.refusals === null)
+      throw new TableError(
+        'TABLE_FATE_UNKNOWN',
+        `version ${version} refused ${applied.refused} of the order's ${messages.length} messages, but their outcomes could not be fetched`,
+      );
+  } catch (error) {
     for (const message of messages) message.reject(writeError(error, true));
-  });
-  if (!outcomes) return;
-  const refusals = new Map(outcomes.refusals!.map((one) => [one.line, one]));
+    return;
+  }
+  const refusals = new Map(outcomes.refusals.map((one) => [one.line, one]));
   const replies = new Map(outcomes.replies?.map((one) => [one.line, one]));
   for (const [at, message] of messages.entries()) {
     const line = at + 1;
@@ -112,19 +121,10 @@ export async function report(
     };
     if (!refusal || !isFailure(refusal)) message.resolve(message.outcome);
   }
-  if (!outcomes.refusals!.some(isFailure)) return;
+  if (!outcomes.refusals.some(isFailure)) return;
   const explained = await deps.withSources({ ...applied, ...outcomes });
   for (const { line, source = null } of explained.refusals!.filter(isFailure)) {
     const { resolve, outcome } = messages[line! - 1]!;
     resolve({ ...outcome!, source });
   }
-}
-
-async function awaitOutcomes(deps: OutcomeDeps, applied: AppliedPack, count: number) {
-  let outcomes: MessageOutcomes = applied;
-  for (let tries = 0; outcomes.refusals === null && tries < outcomeRetries.count; tries++)
-    outcomes = await wait(outcomeRetries.ms, deps.signal).then(() => deps.outcomesOf(applied));
-  if (outcomes.refusals !== null) return outcomes;
-  const message = `version ${applied.version} refused ${applied.refused} of the order's ${count} messages, but their outcomes could not be fetched`;
-  throw new TableError('TABLE_FATE_UNKNOWN', message);
 }

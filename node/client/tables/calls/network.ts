@@ -15,7 +15,6 @@ import { followOrder, isOrderQueued } from '../order/follow.ts';
 import type { WriteResult } from '../order/outcome.ts';
 import { type OrderTerms, sendOrder } from '../order/send.ts';
 import { failureCodeOf, fetchOutcomes, namesBatch, outcomesOf } from '../read/outcomes.ts';
-import type { AuditedOrder } from '../read/read.ts';
 import { type OrderBasis, type TableSession, withSignal } from '../session.ts';
 import type { BatchTicket, TableWriter } from '../write-types.ts';
 import type { AppliedPack } from './message.ts';
@@ -87,8 +86,12 @@ async function sendCalls(
     const budget = orderBudget(session, basis, size, options);
     return { ...size, budget, program: head.program!, rounds: roundCountMax, expected: null };
   };
-  let proved = await appliedEarlier(session, await ticket?.get(), batch);
-  if (proved === null) {
+  const earlier = await ticket?.get();
+  let proved = earlier === undefined ? null : await followOrder(session, earlier);
+  if (proved !== null && !namesBatch(proved, batch))
+    throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket is that of another call');
+  // There is no earlier order, or it is proved to have had no effect.
+  if (proved === null || failureCodeOf(proved) !== null) {
     const retry = { caller: 'writer', isProgramPinned: program !== undefined } as const;
     const request = { ...options, ...retry, table, termsFor, keep: ticket?.set };
     const result = await sendOrder(session, request);
@@ -114,16 +117,4 @@ export function transactionTerms(
     fuelMax: isLean ? leanFuel(fuel) : fuelForTransactions(count, fuel, fuelMax),
     ...(hints?.length && featuresOf(status.rules).orderHints ? { hints } : {}),
   };
-}
-
-/** Returns null only if there is no ticket, or if its order is proved to have had no effect. */
-async function appliedEarlier(
-  session: TableSession,
-  ticket: BatchTicket | undefined,
-  batch: TableBatch,
-): Promise<AuditedOrder | null> {
-  const proved = ticket === undefined ? null : await followOrder(session, ticket);
-  if (proved !== null && !namesBatch(proved, batch))
-    throw new TableError('TABLE_FATE_UNKNOWN', 'the ticket is that of another call');
-  return proved !== null && failureCodeOf(proved) === null ? proved : null;
 }

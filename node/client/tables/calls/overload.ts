@@ -9,7 +9,7 @@
  * a saturated table can run within that wait. Messages then wait much less, so their callers learn of it early.
  */
 import { orderBytesMax } from '../../../../protocol/table/encoding/orders.ts';
-import { backlogBytesMin } from './pace.ts';
+import { ByteWindow, backlogBytesMin } from './pace.ts';
 
 /** The share of its timeout for which a message may wait. */
 const waitShare = { usual: 1 / 2, overloaded: 1 / 6 };
@@ -23,10 +23,10 @@ const quickFactor = 2;
 /** `timeoutMs` is Infinity for a message without one. */
 export type TimedMessage = { readonly queuedMs: number; readonly timeoutMs: number };
 
-export class OverloadGuard {
+/** The window of the bytes that have not run yet. */
+export class Backlog extends ByteWindow {
   /** The longest timeout among recent refusals. A message with a longer one may still be in time. */
   refusedTimeoutMs = 0;
-  #sentBytes = 0;
   #endedBytes = 0;
   #shortestMs = Infinity;
   /** The rate at which orders ended while the latest one was under way. */
@@ -42,7 +42,7 @@ export class OverloadGuard {
       queueMs > waitShare.usual * timeoutMs || timeoutMs <= this.refusedTimeoutMs;
     const waitedMs = nowMs - queuedMs;
     // If nothing is under way and nothing was refused, only this process has made the message wait.
-    const isIdle = !isOverloaded && this.#sentBytes === this.#endedBytes && this.#isQuick;
+    const isIdle = !isOverloaded && this.inside === 0 && this.#isQuick;
     const expectedMs = Number.isFinite(this.#shortestMs) ? this.#shortestMs : 0;
     if (isIdle && timeFactor * expectedMs <= timeoutMs - waitedMs) return false;
     const share = isOverloaded ? waitShare.overloaded : waitShare.usual;
@@ -53,8 +53,8 @@ export class OverloadGuard {
 
   /** Whether a message with `leftMs` can be sent now, in an order that has `bytes` up to its end. */
   hasTime(leftMs: number, bytes: number, isFirst: boolean): boolean {
-    if (isFirst && this.#sentBytes === this.#endedBytes) return true;
-    const unfinished = this.#sentBytes - this.#endedBytes + bytes;
+    if (isFirst && this.inside === 0) return true;
+    const unfinished = this.inside + bytes;
     const expectedMs = unfinished / this.#bytesPerMs;
     // A table that answers quickly can run more than it has been given so far.
     if (this.#isQuick) return unfinished <= backlogBytesMin || expectedMs <= leftMs;
@@ -62,14 +62,15 @@ export class OverloadGuard {
   }
 
   /** Call the result once, when the order has ended or its callers have left. */
-  enter(bytes: number, now: () => number): (isApplied: boolean) => void {
-    this.#sentBytes += bytes;
-    const then = { ms: now(), endedBytes: this.#endedBytes };
+  override enter(bytes: number): (isApplied: boolean) => void {
+    const leave = super.enter(bytes);
+    const then = { ms: this.now(), endedBytes: this.#endedBytes };
     return (isApplied) => {
+      leave(isApplied);
       this.#endedBytes += bytes;
-      const ms = Math.max(1, now() - then.ms);
+      const ms = Math.max(1, this.now() - then.ms);
       // An order with little beside it shows the present delay, which grows while a validator is down.
-      const wasAlone = this.#sentBytes - then.endedBytes <= orderBytesMax;
+      const wasAlone = this.#endedBytes + this.inside - then.endedBytes <= orderBytesMax;
       if (isApplied) this.#shortestMs = wasAlone ? ms : Math.min(this.#shortestMs, ms);
       const wasQuick = ms <= quickFactor * this.#shortestMs;
       if (wasQuick && !isApplied) return;

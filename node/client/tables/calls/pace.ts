@@ -27,31 +27,31 @@ const windowBytesMax = 2 * 1024 * 1024;
 /** Limits the bytes in one stage of their way to what that stage passes in a little more than its shortest delay. */
 export class ByteWindow {
   readonly #limits: WindowLimits;
-  readonly #now: () => number;
-  #inside = 0;
+  protected readonly now: () => number;
+  protected inside = 0;
   #shortestMs = Infinity;
   size: number;
 
   constructor(limits: WindowLimits, now: () => number) {
     this.#limits = limits;
-    this.#now = now;
+    this.now = now;
     this.size = limits.first;
   }
 
   hasRoom(bytes: number): boolean {
-    return this.#inside === 0 || this.#inside + bytes <= this.size;
+    return this.inside === 0 || this.inside + bytes <= this.size;
   }
 
   /** Call the result when the order has passed the stage, or has ended. Later calls do nothing. */
   enter(bytes: number): (hasPassed: boolean) => void {
-    this.#inside += bytes;
-    const then = { ms: this.#now(), size: this.size, inside: this.#inside };
+    this.inside += bytes;
+    const then = { ms: this.now(), size: this.size, inside: this.inside };
     let hasLeft = false;
     return (hasPassed) => {
       if (hasLeft) return;
       hasLeft = true;
-      this.#inside -= bytes;
-      const ms = Math.max(1, this.#now() - then.ms);
+      this.inside -= bytes;
+      const ms = Math.max(1, this.now() - then.ms);
       if (hasPassed) this.#shortestMs = Math.min(this.#shortestMs, ms);
       const factor = (Math.min(this.#shortestMs, ms) + this.#limits.addedMs) / ms;
       if (factor < 1)

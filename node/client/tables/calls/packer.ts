@@ -1,8 +1,7 @@
 /** Tells a queue how large its orders of transactions may be, what they declare, and what follows a failed one. */
-import { unreachable } from '../../../../protocol/assert.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableError } from '../../../verifier/tables/error.ts';
-import { recoveryOf } from '../order/retry.ts';
+import { isWorthResending, tableWideCodes, tooLargeCodes } from '../order/retry.ts';
 import type { QueuedMessage } from './message.ts';
 import { CountSearch, declaredFuel, FuelEstimate, isLight } from './size.ts';
 
@@ -65,28 +64,21 @@ export class CallPacker {
     this.estimate.measured(messages.length, usedFuel);
   }
 
-  /** Only for an order whose receipt shows that it has failed. */
+  /** Needs the receipt of the failure. A caller gets an error only from an order of its own, or one of the whole table. */
   failed({ messages, isLean, resendCount = 0 }: FueledPack, { code }: TableError): Recovery {
     const { isProgramPinned = false } = this.deps;
     const count = messages.length;
-    const recovery = recoveryOf({ code, count, isLean, resendCount, isProgramPinned });
-    switch (recovery) {
-      case 'resend':
-        return [{ messages, resendCount: resendCount + 1 }];
-      case 'usual-fuel':
-        this.#mayBeLean = false;
-        return [{ messages, resendCount }];
-      case 'smaller-orders':
-        this.counts.exceeded(count);
-        return 'requeue';
-      case 'halves':
-        return [messages.slice(0, count / 2), messages.slice(count / 2)].map((half) => ({
-          messages: half,
-        }));
-      case 'give-up':
-        return null;
-      default:
-        return unreachable(recovery);
+    if (isWorthResending({ code, resendCount, isProgramPinned }, true))
+      return [{ messages, resendCount: resendCount + 1 }];
+    const isTooLarge = tooLargeCodes.includes(code);
+    if (isTooLarge && isLean) {
+      this.#mayBeLean = false;
+      return [{ messages, resendCount }];
     }
+    if (count === 1 || tableWideCodes.test(code)) return null;
+    if (!isTooLarge)
+      return [{ messages: messages.slice(0, count / 2) }, { messages: messages.slice(count / 2) }];
+    this.counts.exceeded(count);
+    return 'requeue';
   }
 }

@@ -25,7 +25,7 @@ import {
   queuedMessage,
   report,
 } from './message.ts';
-import { OverloadGuard } from './overload.ts';
+import { Backlog } from './overload.ts';
 import { AbandonedOrders, ByteWindow, backlogWindow, lineWindow } from './pace.ts';
 import type { CallPacker, FueledPack, PackerDeps, WriterPack } from './packer.ts';
 
@@ -67,8 +67,7 @@ export class WriteQueue implements TableWriter {
   #resends: WriterPack[] = [];
   readonly #now = (): number => this.#deps.now?.() ?? performance.now();
   readonly #line = new ByteWindow(lineWindow, this.#now);
-  readonly #backlog = new ByteWindow(backlogWindow, this.#now);
-  readonly #overload = new OverloadGuard();
+  readonly #backlog = new Backlog(backlogWindow, this.#now);
   readonly #abandoned = new AbandonedOrders();
   /** The tasks under way, in all and by kind, and the places that their orders take in the table's queue. */
   readonly #running = { all: 0, partial: 0, trial: 0, check: 0, places: 0 };
@@ -128,7 +127,7 @@ export class WriteQueue implements TableWriter {
     else for (let hasStarted = true; hasStarted; ) hasStarted = this.#startPack();
     const isDrained = this.#queue.length + this.#resends.length === 0;
     assert(isDrained || this.#running.all > 0, 'a waiting message has an order to wait for');
-    if (isDrained) this.#overload.refusedTimeoutMs = 0;
+    if (isDrained) this.#backlog.refusedTimeoutMs = 0;
     if (this.#isReady()) for (const wake of this.#waiting.ready.splice(0)) wake();
     if (this.#running.all === 0) for (const wake of this.#waiting.close.splice(0)) wake();
   }
@@ -189,7 +188,7 @@ export class WriteQueue implements TableWriter {
   #isWanted(message: QueuedMessage, nowMs: number): boolean {
     if (message.isAbandoned) return false;
     const queuedBytes = this.#queue.length * message.line.length;
-    if (!this.#overload.refuses(message, queuedBytes, nowMs)) return true;
+    if (!this.#backlog.refuses(message, queuedBytes, nowMs)) return true;
     const reason = 'the table cannot run the write in time, so it was refused and had no effect';
     message.abandon(
       Object.assign(new TableError('TABLE_WRITE_TIMEOUT', reason), { overloaded: true }),
@@ -208,7 +207,7 @@ export class WriteQueue implements TableWriter {
       if (next === undefined) break;
       const isFirst = messages.length === 0;
       const leftMs = Math.max(0, next.queuedMs + next.timeoutMs - nowMs);
-      if (!this.#overload.hasTime(leftMs, bytes + next.line.length, isFirst)) break;
+      if (!this.#backlog.hasTime(leftMs, bytes + next.line.length, isFirst)) break;
       bytes += next.line.length;
       if (next.hint !== 0) hintBytes = messages.length + 1;
       if (bytes + hintBytes > bytesMax && !isFirst) break;
@@ -262,11 +261,7 @@ export class WriteQueue implements TableWriter {
     const hints = hintsOfPack(messages);
     const places = placesOf({ lines: bytes, hints });
     const leaveLine = bytes.length > unpacedBytesMax ? this.#line.enter(bytes.length) : undefined;
-    const ends = [
-      leaveLine,
-      this.#backlog.enter(bytes.length),
-      this.#overload.enter(bytes.length, this.#now),
-    ];
+    const leaveBacklog = this.#backlog.enter(bytes.length);
     const onOrdered = (): void => {
       leaveLine!(true);
       this.#schedule();
@@ -288,7 +283,7 @@ export class WriteQueue implements TableWriter {
     });
     sent = null;
     this.#running.places -= places;
-    for (const end of ends) end?.(result.kind === 'applied');
+    for (const leave of [leaveLine, leaveBacklog]) leave?.(result.kind === 'applied');
     return result;
   }
 }

@@ -52,11 +52,6 @@ async function readBasis(session: TableSession, table: Uint8Array): Promise<Orde
   return { head, status, tokens, rate, readMs: Date.now(), usedMs: Date.now() };
 }
 
-/** Without a status, the answer is that of the network's first rules. */
-export function hasLargeOrders({ genesis }: TableSession, status?: Pick<Status, 'rules'>): boolean {
-  return featuresOf(status?.rules ?? genesis.version).largeOrders;
-}
-
 /** Whether a group may have to wait for a validator that is down. With certificates, none does. */
 export function waitsForDownSeat(
   status: Pick<Status, 'rules' | 'heard' | 'seats'> | undefined,

@@ -41,26 +41,12 @@ export function nextOffer<Offer extends RetryTerms & typeof firstOffer>(
   return { ...offer, refusedCount: refusedCount + 1, pauseMs: 0 };
 }
 
-/** An order whose receipt shows a failure, and how often its messages were sent again before. */
-type FailedOrder = Pick<RetryTerms, 'isProgramPinned'> & {
-  readonly code: string | null;
-  readonly resendCount: number;
-};
-
-/** Whether the same messages are likely to succeed in a new order. */
-export function isWorthResending(order: FailedOrder, outlastsOutage: boolean): boolean {
+/** Whether messages that have failed with `code`, after `resendCount` resends, are likely to succeed in a new order. */
+export function isWorthResending(
+  order: { code: string | null; resendCount: number; isProgramPinned: boolean },
+  outlastsOutage: boolean,
+): boolean {
   if (order.resendCount >= resendCountMax) return false;
   if (order.code === 'TABLE_OTHER_PROGRAM') return !order.isProgramPinned;
   return outlastsOutage && (order.code === 'TABLE_JOB_FAILED' || order.code === 'TABLE_NOT_STORED');
-}
-
-/** What follows a failed order of transactions. A caller gets an error only from an order of its own, or one of the whole table. */
-export function recoveryOf(
-  order: FailedOrder & { readonly code: string; readonly count: number; readonly isLean: boolean },
-): 'resend' | 'usual-fuel' | 'smaller-orders' | 'halves' | 'give-up' {
-  if (isWorthResending(order, true)) return 'resend';
-  const isTooLarge = tooLargeCodes.includes(order.code);
-  if (isTooLarge && order.isLean) return 'usual-fuel';
-  if (order.count === 1 || tableWideCodes.test(order.code)) return 'give-up';
-  return isTooLarge ? 'smaller-orders' : 'halves';
 }

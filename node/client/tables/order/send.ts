@@ -2,13 +2,15 @@
  * Sends one *order*: messages that travel inside a transaction of the writer's account, under a *tag*.
  *
  * The order is signed on a recent head of the table (`basis.ts`), with the terms that its caller chooses.
- * Each submission is preceded by a ticket (`ticket.ts`). The order ends with its receipt, or with a proof that
- * it has expired (`follow.ts`), and otherwise its outcome is unknown (`outcome.ts`).
+ * Each submission is preceded by a *ticket*, which suffices to find the outcome. The order ends with its receipt, or
+ * with a proof that it has expired (`follow.ts`), and otherwise its outcome is unknown (`outcome.ts`).
  *
  * All transactions of an order have the same tag, which the ledger accepts once. So nothing in this file can
  * apply a message twice, whatever the node claims. Only a new order can, and `retry.ts` says when one may follow.
  */
 import { hex } from '../../../../protocol/bytes.ts';
+import { keptOutcomes } from '../../../../protocol/ledger/tables/order-outcomes.ts';
+import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import type { TableChangeOf } from '../../../../protocol/table/encoding/change.ts';
 import { orderBytesMax } from '../../../../protocol/table/encoding/orders.ts';
 import { lifeMs } from '../../../api-schema/bids.ts';
@@ -25,7 +27,6 @@ import { basisFor, keepBasis, usedFuel } from './basis.ts';
 import { awaitOrder, findOrder, followOrder } from './follow.ts';
 import type { WriteResult } from './outcome.ts';
 import { firstOffer, nextOffer, type RetryTerms } from './retry.ts';
-import { ticketTimes } from './ticket.ts';
 
 const tagUsedCode = 'TABLE_TAG_USED';
 /** Polling interval in milliseconds for a transaction whose place in a block is to be reported. */
@@ -131,23 +132,17 @@ async function submit(
 ): Promise<AuditedOrder | null> {
   const { session, request, tag } = order;
   const { table, onProgress } = request;
-  const name = { network: hex(session.network), table: hex(table), tag: `${tag}`, since: 0 };
   // An earlier transaction may still be ordered, even if the node claimed to refuse it.
   const isRepeat = order.ticket !== null;
   const bids = new Set<string>();
   let isBidding = true;
-  onProgress?.({ stage: 'sending', tag: name.tag, fuel: terms.fuel, budget: terms.budget });
+  onProgress?.({ stage: 'sending', tag: `${tag}`, fuel: terms.fuel, budget: terms.budget });
   const outcome = await transactOn(
     { ...session, actions: [{ kind: 'table', change: { kind: 'order', table, tag, ...terms } }] },
     {
       genesis: session.genesis,
       status,
-      beforeSend: async ({ transaction }) => {
-        const ticket = { ...name, ...ticketTimes(order.ticket, transaction.latestMs, isRepeat) };
-        session.signal.throwIfAborted();
-        await request.keep?.(ticket);
-        order.ticket = ticket;
-      },
+      beforeSend: ({ transaction }) => keepTicket(order, transaction.latestMs, isRepeat),
       afterSend: (id) => {
         if (bids.size === 0) onProgress?.({ stage: 'sent' });
         if (bids.size === 0 && request.onOrdered) void reportOrdered(order, bids, () => isBidding);
@@ -172,6 +167,28 @@ async function submit(
   if (isRepeat && !isTemporary) return null;
   if (!isRepeat) order.ticket = null;
   throw new TableError(outcome.reason!, outcomeText(outcome));
+}
+
+/** Stores a ticket that covers the order's earlier transactions, and one with the deadline `latestMs`. */
+async function keepTicket(order: OrderInFlight, latestMs: number, isRepeat: boolean) {
+  const { session, request, tag, ticket: earlier } = order;
+  const ticket = {
+    network: hex(session.network),
+    table: hex(request.table),
+    tag: `${tag}`,
+    since: 0,
+    earliestMs: Math.min(earlier?.earliestMs ?? Infinity, latestMs - jobLifeMsMax),
+    latestMs: Math.max(earlier?.latestMs ?? 0, latestMs),
+  };
+  // A used tag prevents a second run only for as long as the ledger keeps the first outcome.
+  if (isRepeat && ticket.latestMs >= ticket.earliestMs + keptOutcomes.ms)
+    throw new TableError(
+      'TABLE_FATE_UNKNOWN',
+      'the node refused the batch without a proof, and its chain time then jumped',
+    );
+  session.signal.throwIfAborted();
+  await request.keep?.(ticket);
+  order.ticket = ticket;
 }
 
 /** The node's word is enough, because it only sets a writer's pace. */
