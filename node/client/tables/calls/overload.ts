@@ -24,7 +24,7 @@ const quickFactor = 2;
 export type TimedMessage = { readonly queuedMs: number; readonly timeoutMs: number };
 
 /** The window of the bytes that have not run yet. */
-export class Backlog extends ByteWindow {
+export class OrderBacklog extends ByteWindow {
   /** The longest timeout among recent refusals. A message with a longer one may still be in time. */
   refusedTimeoutMs = 0;
   #endedBytes = 0;

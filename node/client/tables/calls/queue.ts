@@ -25,7 +25,7 @@ import {
   queuedMessage,
   report,
 } from './message.ts';
-import { Backlog } from './overload.ts';
+import { OrderBacklog } from './overload.ts';
 import { AbandonedOrders, ByteWindow, backlogWindow, lineWindow } from './pace.ts';
 import type { CallPacker, FueledPack, PackerDeps, WriterPack } from './packer.ts';
 
@@ -67,7 +67,7 @@ export class WriteQueue implements TableWriter {
   #resends: WriterPack[] = [];
   readonly #now = (): number => this.#deps.now?.() ?? performance.now();
   readonly #line = new ByteWindow(lineWindow, this.#now);
-  readonly #backlog = new Backlog(backlogWindow, this.#now);
+  readonly #backlog = new OrderBacklog(backlogWindow, this.#now);
   readonly #abandoned = new AbandonedOrders();
   /** The tasks under way, in all and by kind, and the places that their orders take in the table's queue. */
   readonly #running = { all: 0, partial: 0, trial: 0, check: 0, places: 0 };
