@@ -28,7 +28,7 @@ const decoded = new WeakMap<readonly Uint8Array[], readonly (BlockItem | null)[]
 
 /** Decodes the items of a body; null stands for bytes that are not a valid item. */
 export function decodeBody(body: readonly Uint8Array[]): readonly (BlockItem | null)[] {
-  const items = decoded.get(body) ?? body.map((bytes) => tryDecode(blockItemCodec, bytes));
+  const items = body.map((bytes) => tryDecode(blockItemCodec, bytes));
   decoded.set(body, items);
   return items;
 }
@@ -55,7 +55,7 @@ export type PlacedStatement = { readonly signed: SignedStatement; readonly place
 
 /** The jobs in a body. A body that was already applied is not decoded again. */
 export function jobsIn(body: readonly Uint8Array[]): readonly PlacedJob[] {
-  return itemsOfKind(decodeBody(body), 'job').map(({ item: { signed }, place }) => ({
+  return itemsOfKind(itemsOf(body), 'job').map(({ item: { signed }, place }) => ({
     id: jobId(signed.job),
     signed,
     place,
@@ -64,7 +64,7 @@ export function jobsIn(body: readonly Uint8Array[]): readonly PlacedJob[] {
 
 /** The statements in a body. A body that was already applied is not decoded again. */
 export function statementsIn(body: readonly Uint8Array[]): readonly PlacedStatement[] {
-  return itemsOfKind(decodeBody(body), 'statement').map(({ item: { signed }, place }) => ({
+  return itemsOfKind(itemsOf(body), 'statement').map(({ item: { signed }, place }) => ({
     signed,
     place,
   }));
@@ -72,7 +72,11 @@ export function statementsIn(body: readonly Uint8Array[]): readonly PlacedStatem
 
 /** The transactions in a body. A body that was already applied is not decoded again. */
 export function transactionsIn(body: readonly Uint8Array[]): readonly SignedTransaction[] {
-  return itemsOfKind(decodeBody(body), 'transaction').map(({ item }) => item.signed);
+  return itemsOfKind(itemsOf(body), 'transaction').map(({ item }) => item.signed);
+}
+
+function itemsOf(body: readonly Uint8Array[]): readonly (BlockItem | null)[] {
+  return decoded.get(body) ?? decodeBody(body);
 }
 
 /** The Merkle root of a body, as recorded in the block's header. */
