@@ -17,7 +17,7 @@ import { sameBytes } from '../bytes.ts';
 import { unlessThrown } from '../errors.ts';
 import { CodecError } from './error.ts';
 import { readPlain, writePlain } from './plain.ts';
-import { lossyReads, type Shape, type Wire } from './schema.ts';
+import type { Shape, Wire } from './schema.ts';
 
 /** The canonical encoding of a type. `encode(decode(bytes))` gives back the same bytes. */
 export type Codec<T> = {
@@ -50,9 +50,8 @@ export type CodecOf<C> = C extends Codec<infer T> ? T : never;
 /**
  * A codec of at most `bytesMax` bytes for one shape.
  *
- * Decoding is total: any byte string gives a value or a {@link CodecError}. `readPlain` accepts only
- * canonical items, and a shape only what it would write. The library, which gets all other bytes, accepts
- * several encodings of one value, so such a value is encoded again and compared with the input.
+ * Decoding is total: any byte string gives a value or a {@link CodecError}. The library, or a shape, can
+ * accept several encodings of one value, so the decoded value is written again and compared with the input.
  *
  * @param headsMax - Maximum number of CBOR items in an encoding, counting both lists and their entries.
  */
@@ -107,10 +106,8 @@ function codecBy<T>(
       throw new CodecError({ code: 'CODEC_TOO_MANY', headsMax });
     }
     const plain = readPlain(bytes);
-    const { count } = lossyReads;
     const value = shaped(shape, plain === undefined ? parse(read, bytes) : plain, name);
-    const isExact = plain !== undefined && lossyReads.count === count;
-    if (!isExact && !isWrittenAs(shape, value, bytes)) {
+    if (!isWrittenAs(shape, value, bytes, plain)) {
       mark('E4');
       throw new CodecError({ code: 'CODEC_NOT_CANONICAL' });
     }
@@ -120,9 +117,22 @@ function codecBy<T>(
   return { name, bytesMax, shape, encode, decode };
 }
 
-function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array): boolean {
+/** Compares no bytes that a shape has passed on unchanged. A shape may write a small integer as a bigint. */
+function isSameWire(written: Wire, read: Wire | undefined): boolean {
+  if (written instanceof Uint8Array) return read instanceof Uint8Array && sameBytes(written, read);
+  if (!Array.isArray(written))
+    return written === read || (typeof read === 'number' && written === BigInt(read));
+  if (!Array.isArray(read) || written.length !== read.length) return false;
+  for (let at = 0; at < read.length; at++)
+    if (written[at] !== read[at] && !isSameWire(written[at], read[at])) return false;
+  return true;
+}
+
+/** @param plain - What `readPlain` has made of the bytes, which are then its canonical encoding. */
+function isWrittenAs<T>(shape: Shape<T>, value: T, bytes: Uint8Array, plain?: Wire): boolean {
   try {
-    return sameBytes(writePlain(shape.write(value)), bytes);
+    const wire = shape.write(value);
+    return isSameWire(wire, plain) || sameBytes(writePlain(wire), bytes);
   } catch (error) {
     // A string that started with two U+FEFF characters still starts with one after decoding.
     if (error instanceof CodecError) return false;

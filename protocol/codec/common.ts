@@ -2,7 +2,7 @@
 import { textOf, utf8 } from '../bytes.ts';
 import { digestBytes } from '../params.ts';
 import { CodecError } from './error.ts';
-import { bigUint, bytesUpTo, fixedBytes, lossyReads, type Shape } from './schema.ts';
+import { bigUint, bytesUpTo, fixedBytes, type Shape } from './schema.ts';
 
 /** A string whose length is limited in bytes. Unlike a CBOR text string, it may begin with U+FEFF. */
 export function sizedText(bytesMax: number, bytesMin = 0): Shape<string> {
@@ -13,11 +13,7 @@ export function sizedText(bytesMax: number, bytesMin = 0): Shape<string> {
       if (text.isWellFormed()) return bytes.write(utf8(text));
       throw new CodecError({ code: 'CODEC_MALFORMED', reason: 'a text has half a character' });
     },
-    read: (wire, at) => {
-      const text = textOf(bytes.read(wire, at));
-      if (text.includes('\ufffd')) lossyReads.count++;
-      return text;
-    },
+    read: (wire, at) => textOf(bytes.read(wire, at)),
   };
 }
 

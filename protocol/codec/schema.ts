@@ -4,10 +4,7 @@ import { CodecError } from './error.ts';
 /** The dag-cbor values that we use: integers, strings, bytes, booleans, null, and arrays of them. */
 export type Wire = number | bigint | string | boolean | null | Uint8Array | readonly Wire[];
 
-/**
- * How one type is encoded and decoded. `read` must reject anything that `write` would not produce, or count it
- * in {@link lossyReads}. A codec relies on that to accept only one encoding of each value.
- */
+/** How one type is encoded and decoded. `read` rejects anything that `write` would not produce. */
 export type Shape<T> = {
   // These are methods, so that the shape of a struct is assignable to `Shape<unknown>`.
   write(value: T): Wire;
@@ -15,9 +12,6 @@ export type Shape<T> = {
   /** Absent in a shape whose `read` is written by hand. It has no effect on the encoding. */
   readonly form?: ShapeForm;
 };
-
-/** Counts the values that may not be written as they were read. Rule E4 decides them, after all shapes. */
-export const lossyReads = { count: 0 };
 
 /** The fields of a struct, in the order of their encoding. */
 export type StructLayout = Readonly<Record<string, Shape<unknown>>>;

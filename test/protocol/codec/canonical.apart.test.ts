@@ -1,4 +1,4 @@
-// Goal: every codec accepts exactly the bytes that it would write, although it does not write them to check.
+// Goal: every codec accepts exactly the bytes that it would write, although it rarely encodes them to check.
 // Method: collect all codecs of the source. Draw wire values from their shapes or from seeded cases, damage
 // them, and compare each answer with that of a reference which decodes with the library and encodes again.
 import { readFileSync } from 'node:fs';
@@ -111,8 +111,16 @@ test('a wrong shape is reported before invalid UTF-8 that precedes it', () => {
   expect([codeFor(9), codeFor(10)]).toEqual(['CODEC_NOT_CANONICAL', 'CODEC_RANGE']);
 });
 
-test('the comparison finds a shape that reads two encodings as one value', () => {
+test('a shape that reads two encodings as one value does not make its codec accept both', () => {
   const rounding: Shape<number> = { ...uint(9), read: (wire) => Number(wire) & 6 };
-  for (const shape of [rounding, oneOf(['same', 'same'])])
-    expect(() => compare(codec<unknown>('twin', 16, shape))).toThrow('twin: null');
+  for (const shape of [rounding, oneOf(['same', 'same'])]) {
+    const format = codec<unknown>('twin', 16, shape);
+    expect(compare(format)).toContain('CODEC_NOT_CANONICAL');
+    const isLenient = (bytes: Uint8Array) => referenceCode(format, bytes) === 'CODEC_NOT_CANONICAL';
+    const lenient = {
+      ...format,
+      decode: (bytes: Uint8Array) => isLenient(bytes) || format.decode(bytes),
+    };
+    expect(() => compare(lenient)).toThrow('twin: null');
+  }
 });
