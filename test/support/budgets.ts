@@ -54,7 +54,7 @@ export const budgets = {
     packedTrie: { calls: 230, hashes: 3.3 },
     beacon: { calls: 1_500 },
   },
-  /** One payment in a validator's sandbox: rows looked up, bytes of memory restored, fuel, and JSON texts parsed. */
+  /** One payment in a validator's sandbox: rows looked up, bytes of memory restored, fuel, and JSON strings parsed. */
   sandboxCall: {
     packed: { lookups: 3, restoredBytes: 32_000, fuel: 950_000, parses: 0 },
     signed: { lookups: 4, restoredBytes: 70_000, fuel: 2_300_000, parses: 1.1 },

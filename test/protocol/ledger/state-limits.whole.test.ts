@@ -52,7 +52,9 @@ test('every key that the ledger uses has a known kind', () => {
   const root = new URL('../../../', import.meta.url);
   const named = projectFiles('protocol/ledger/**/*.ts')
     .flatMap((path) => [
-      ...readFileSync(new URL(path, root), 'utf8').matchAll(/utf8\(['`]([a-z][\w-]*)/g),
+      ...readFileSync(new URL(path, root), 'utf8').matchAll(
+        /(?:utf8\(|stateKey\(|keptTag = )['`]([a-z][\w-]*)/g,
+      ),
     ])
     .map(([, kind]) => kind);
   expect(new Set(named)).toEqual(new Set(stateKeyKinds));
