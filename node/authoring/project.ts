@@ -2,15 +2,6 @@
  * Creates and reads projects: the folder of a program with its settings, sources and tests.
  *
  * A *project* is the folder that an author works in: `program.json`, a source folder, and test cases.
- * The `anwansi program` commands are built on the files here:
- *
- * - `build.ts` compiles a project with one of `languages/`, `javascript/` or `python/`, and appends its
- *   manifest. `build-stamp.ts` detects a build that is older than its sources.
- * - `test-case.ts` runs a test case as a whole job in the local sandbox (`local-job.ts`), in several
- *   orders. `machine-test.ts` runs the tests of a machine's program, and `table-test.ts` runs the
- *   tests of a table's program. `table-check.ts` checks the law for table programs.
- * - `bench.ts` measures fuel, time and memory.
- * - `load-program.ts` finds the module that a command names, and `workspace.ts` gives it a sandbox.
  */
 
 import { cp, lstat, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';

@@ -3,19 +3,6 @@
  *
  * A client does not trust its node: it verifies each result and each proof on its own machine.
  *
- * - `http/` is the HTTP client of a node. All other folders use it.
- * - `jobs/` runs programs, queries, commands and scripts: `run`, `sql`, `exec`, `python`.
- * - `engines/` turns each of those requests into a job, and `preflight/` checks it before it is paid for.
- * - `data-sets/` stores inputs for later jobs, and `attest/` collects signatures for smart contracts.
- * - `tables/` creates tables, applies batches and reads rows with proofs.
- * - `typed/` is the client of a table that runs a definition, with one method for each operation.
- * - `requests/` lets end users sign requests to a table with their own keys, and verify the outcomes.
- * - `feed/` follows a table, and verifies each version by running it again.
- * - `machines/` creates machines and sends them messages.
- * - `accounts/` signs and follows transactions.
- * - `options.ts` makes sure that no call ignores an option in silence.
- * - `verify.ts` verifies any receipt or proof, without a network.
- *
  * The command line and the web pages use the same code, and only add their input and output.
  */
 

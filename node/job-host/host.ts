@@ -2,14 +2,7 @@
  * The host of jobs in Node: everything that the job pipeline needs from files and folders.
  *
  * The pipeline (`node/client/jobs/`) also runs in web pages, so it imports no module of Node, and asks
- * its *host* instead (`node/client/jobs/host.ts`). This folder implements the host with:
- *
- * - files, folders and patterns as inputs, and programs by their names;
- * - the user's data sets, and the copies of their items that seats need (`data-sets.ts`);
- * - the check of a program's laws, with its cache (`laws.ts`);
- * - scratch space for the rows that pass between the stages of a query (`scratch.ts`);
- * - sorting the rows of a table's import in that space (`sort-rows.ts`);
- * - folders and object stores for output files, and the files of incremental runs.
+ * its *host* instead (`node/client/jobs/host.ts`).
  *
  * Commands import it directly. The library imports `#job-host`, which package.json resolves to this
  * file in Node, and elsewhere to a host without files. Parts that few jobs need are loaded on demand.

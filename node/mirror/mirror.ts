@@ -5,12 +5,6 @@
  * whenever the process is killed. The rows determine the root. A start therefore rebuilds the version from
  * the database, which also detects any change that the mirror did not make.
  *
- * - `database.ts` hides the differences between the two databases, and `schema.ts` has the tables.
- * - `destination.ts` confirms, before each report of progress, that the rows are still where they were.
- * - `sqlite-file.ts` keeps a SQLite file fit to be copied, and reads one from a read-only folder.
- * - `stored-replica.ts` follows a table of format 2, whose trie `stored-tries.ts` keeps in temporary files.
- * - `archive.ts` rebuilds earlier versions from the history, and proves their rows without a node.
- *
  * The only evidence that is stored is one state proof for each version, and a proved head every hour.
  */
 

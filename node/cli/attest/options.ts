@@ -1,5 +1,6 @@
 /** The options of the command `attest`. */
 import { accountOptions } from '../connection/account-options.ts';
+import { trustFileOption } from '../connection/connect.ts';
 import { otherRowsOption } from '../frame/proof-file.ts';
 
 export const attestOptions = {
@@ -41,11 +42,8 @@ export const attestOptions = {
     max: 2 ** 48,
     describe: 'What epoch() of your contract returns. Default: the latest.',
   },
-  trust: {
-    kind: 'text',
-    placeholder: 'FILE|dev',
-    orSource: true,
-    describe: 'Trust file for the file and the node. Default: accept the network that they name.',
-  },
+  trust: trustFileOption(
+    'Trust file for the file and the node. Default: accept the network that they name.',
+  ),
   ...accountOptions,
 } as const;

@@ -18,7 +18,13 @@ import { type Collection, checkHeldKey, isPublicKey } from '../../extras/collect
 import { readTokenFile } from '../../validator/api/token-file.ts';
 import { ownKeys } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
-import { allowsHttpToken, nodeOptions, openClient, shortened } from '../connection/connect.ts';
+import {
+  allowsHttpToken,
+  nodeOptions,
+  openClient,
+  shortened,
+  trustFileOption,
+} from '../connection/connect.ts';
 import { dataDirectory, dataDirOption } from '../connection/data-directory.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type Values } from '../frame/command.ts';
@@ -33,12 +39,7 @@ export const peerOption = {
   placeholder: 'URL|DIR',
   describe: 'Another peer: ws://HOST:PORT, with ?token=… if it requires one, or a data directory.',
 } as const;
-export const trustOption = {
-  kind: 'text',
-  placeholder: 'FILE|dev',
-  orSource: true,
-  describe: 'Trust file for verifying receipts and cuts.',
-} as const;
+export const trustOption = trustFileOption('Trust file for verifying receipts and cuts.');
 export const machineOption = {
   kind: 'text',
   placeholder: 'NAME',

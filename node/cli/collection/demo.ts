@@ -19,9 +19,7 @@ export const collectionDemo = defineCommand({
   name: 'collection demo',
   summary: 'Run a demo in which twelve sensors sync readings, prove their mean and get paid.',
   examples: [['anwansi collection demo', 'All in this process; nothing is kept.']],
-  run: async (context) => {
-    await demonstrate(context);
-  },
+  run: demonstrate,
 });
 
 async function demonstrate(context: Context): Promise<void> {

@@ -43,6 +43,13 @@ export const maxAge = {
   describe: 'Maximum age of the block that is read, by your clock, such as 30s or 7d.',
 } as const;
 
+export const trustFileOption = (describe: string) =>
+  ({ kind: 'text', placeholder: 'FILE|dev', orSource: true, describe }) as const;
+
+/** The option `--limit` of commands that list the latest entries. */
+export const limitOption = (describe: string, max: number) =>
+  ({ kind: 'integer', placeholder: 'N', describe, min: 1, max, default: 20 }) as const;
+
 export type NodeValues = OptionValues<typeof nodeOptions> & {
   readonly dataDir?: string | undefined;
   readonly maxAge?: string | undefined;
@@ -198,7 +205,7 @@ export async function* everyPage<T>(
   }
 }
 
-/** Up to `countMax` entries of a list in the latest state, with the time and warning of its first page. */
+/** Up to `countMax` entries of a list, with the time and warning of its first page. */
 export async function latestList<T>(
   ask: (page: { readonly limit: number }) => Promise<LatestPage<T>>,
   countMax = Infinity,

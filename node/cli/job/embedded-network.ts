@@ -54,7 +54,11 @@ export async function startNetwork(
   const nonce = options.seed === null ? randomBytes(32) : sha256(utf8(options.seed));
   const { seats, faulty, fault, seatsCheckLaws, rules = defaultRules, stores = [] } = options;
   warnIfUnreleased(rules, output.warn);
-  const common = {
+  const starting = startEmbedded({
+    seats,
+    faulty,
+    fault,
+    inMemory: !options.overLibp2p,
     nonce,
     readable: [],
     unchecked: !seatsCheckLaws,
@@ -62,13 +66,6 @@ export async function startNetwork(
     sharesItems: true,
     stores,
     parameters: options.parameters ?? {},
-  };
-  const starting = startEmbedded({
-    seats,
-    faulty,
-    fault,
-    inMemory: !options.overLibp2p,
-    ...common,
   });
   // Also stop a network that is still starting at Ctrl+C. A network that fails to start stops itself.
   onExit(async () => (await starting.catch(() => null))?.stop());

@@ -1,7 +1,7 @@
 /** Finds a job on a node by its name or by the first digits of its id. */
 
 import { bareDigits } from '../../base/saved-text.ts';
-import type { Client, JobView } from '../../client/http/http.ts';
+import type { Client } from '../../client/http/http.ts';
 import { everyPage } from '../connection/connect.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 
@@ -18,7 +18,7 @@ export async function findJob(client: Client, text: string, signal: AbortSignal)
   if (text === '') throw usageError('missing job id', idHint);
   const begun = new Set<string>();
   const called = new Set<string>();
-  for await (const { id, name } of everyJob(client, signal)) {
+  for await (const { id, name } of everyPage((page) => client.jobs({ ...page, signal }))) {
     if (isDigits && id.startsWith(prefix)) begun.add(id);
     if (name === text) called.add(id);
   }
@@ -51,14 +51,3 @@ export async function findJob(client: Client, text: string, signal: AbortSignal)
 }
 
 const idHint = 'Pass a job id, its first few digits, or a job name. See `anwansi job list`.';
-
-/** The jobs of a node, newest first. */
-export function everyJob(
-  client: Client,
-  signal: AbortSignal,
-  state?: string,
-): AsyncGenerator<JobView, void, undefined> {
-  return everyPage((page) =>
-    client.jobs(state === undefined ? { ...page, signal } : { ...page, signal, state }),
-  );
-}

@@ -24,7 +24,7 @@ import type { Client } from '../../client/http/http.ts';
 import { withoutEnvelope } from '../../engines/python/receipt/envelope.ts';
 import { ownKeys } from '../account/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
-import { askNode, nodeOptions, shortened } from '../connection/connect.ts';
+import { askNode, nodeOptions, shortened, trustFileOption } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
@@ -44,12 +44,9 @@ export const jobForget = defineCommand({
   options: {
     ...nodeOptions,
     keyFile,
-    trust: {
-      kind: 'text',
-      placeholder: 'FILE|dev',
-      orSource: true,
-      describe: 'Trust file that says who the validators are (default: fetched from the node).',
-    },
+    trust: trustFileOption(
+      'Trust file that says who the validators are (default: fetched from the node).',
+    ),
   },
   run: (context, values) =>
     askNode(values, context, async (client) => {

@@ -10,7 +10,12 @@ import {
 import type { Client } from '../../client/http/http.ts';
 import type { Embedded } from '../../validator/runtime/dev-network.ts';
 import { faultNames } from '../../validator/runtime/simulated-faults.ts';
-import { defaultApi, type NodeValues, nodeOptions } from '../connection/connect.ts';
+import {
+  defaultApi,
+  type NodeValues,
+  nodeOptions,
+  trustFileOption,
+} from '../connection/connect.ts';
 import { findNode } from '../connection/find-node.ts';
 import type { Context, Values } from '../frame/command.ts';
 import { fuelOptions } from '../frame/options.ts';
@@ -121,12 +126,7 @@ export const jobOptions = {
     placeholder: 'FILE',
     describe: 'Key of the account that pays for the job. Default on development networks: dev0.',
   },
-  trust: {
-    kind: 'text',
-    placeholder: 'FILE|dev',
-    orSource: true,
-    describe: 'Trust file for verifying the receipt. Default: fetched from the node.',
-  },
+  trust: trustFileOption('Trust file for verifying the receipt. Default: fetched from the node.'),
   name: {
     kind: 'text',
     placeholder: 'NAME',

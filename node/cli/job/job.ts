@@ -10,14 +10,22 @@ import { receiptFiles } from '../../client/jobs/receipt-file.ts';
 import { hasFiles } from '../../program/output.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import { checkNetwork } from '../connection/check-network.ts';
-import { agoText, askNode, nodeOptions, shortened, toldAway } from '../connection/connect.ts';
+import {
+  agoText,
+  askNode,
+  latestList,
+  limitOption,
+  nodeOptions,
+  shortened,
+  toldAway,
+} from '../connection/connect.ts';
 import { type Context, defineCommand, flagOf } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { trustWord } from '../verify/choose-trust.ts';
 import { readTrust } from '../verify/read-proof.ts';
-import { everyJob, findJob } from './find-job.ts';
+import { findJob } from './find-job.ts';
 import { jobOptions } from './job-options.ts';
 import type { FailureWords } from './print-fuel.ts';
 import {
@@ -49,25 +57,16 @@ export const jobList = defineCommand({
       describe: 'List only jobs in this state.',
       choices: ['pending', 'cancelled', ...jobStates],
     },
-    limit: {
-      kind: 'integer',
-      placeholder: 'N',
-      describe: 'Maximum number of jobs.',
-      min: 1,
-      max: 10_000,
-      default: 20,
-    },
+    limit: limitOption('Maximum number of jobs.', 10_000),
   },
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
-      const jobs: JobView[] = [];
-      let more = false;
-      for await (const job of everyJob(client, signal, values.state)) {
-        more = jobs.length === values.limit;
-        if (more) break;
-        jobs.push(job);
-      }
+      const { limit, state } = values;
+      const filter = { signal, ...(state && { state }) };
+      const { data } = await latestList((page) => client.jobs({ ...page, ...filter }), limit + 1);
+      const jobs = data.slice(0, limit);
+      const more = data.length > limit;
       if (more) output.note(`Showing the newest ${jobs.length}. Raise --limit to see more.`);
       if (jobs.length === 0) output.note('No jobs found. To submit one, see: anwansi run --help');
       output.result({ jobs, more }, jobTable(jobs));

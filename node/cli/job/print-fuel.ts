@@ -404,32 +404,41 @@ export function failureLines(
   ];
 }
 
+const units = 'units of fuel';
+
+/** @param combineRemark - Is appended to the line about combines. */
+export function fuelLines(
+  { fuel, measured: { combine, render } }: Estimate,
+  combineRemark = '',
+): readonly string[] {
+  const lines: string[] = [];
+  if (fuel !== null)
+    lines.push(labelled('all items', `about ${formatFuel(fuel)} ${units} in one execution`));
+  if (combine !== null && combine.count > 0)
+    lines.push(
+      labelled('a combine', `${rangeText(combine.least, combine.most)} ${units}${combineRemark}`),
+    );
+  if (render?.class === null)
+    lines.push(labelled('rendering', `${formatFuel(render.fuel)} ${units}`));
+  return lines;
+}
+
 /** Formats an estimate as lines of text. */
 export function jobLines(estimate: Estimate): readonly string[] {
-  const { items, measured, limits, fuel, paid } = estimate;
+  const { items, measured, limits, paid } = estimate;
   const sizes = items.bytes === null ? '' : `, ${items.bytes} bytes`;
-  const { combine, render } = measured;
   const document = measuredDocument(measured);
   const { least, most } = document;
-  const line = labelled;
-  const units = 'units of fuel';
+  const sample = `in a sample of ${document.items}`;
   return [
-    line('items', `${items.count}${sizes}`),
+    labelled('items', `${items.count}${sizes}`),
     ...(least === null || most === null
       ? []
-      : [line('an item', `${rangeText(least, most)} ${units}, in a sample of ${document.items}`)]),
-    ...(fuel === null
-      ? []
-      : [line('all items', `about ${formatFuel(fuel)} ${units} in one execution`)]),
-    ...(combine === null || combine.count === 0
-      ? []
-      : [line('a combine', `${rangeText(combine.least, combine.most)} ${units}`)]),
-    ...(render === null || render.class !== null
-      ? []
-      : [line('rendering', `${formatFuel(render.fuel)} ${units}`)]),
-    ...(paid === undefined ? [] : [line('combines', paidText(paid, items.count))]),
-    line('limits', limitWords(limits)),
-    ...incompleteMeasures(measured, limits).map((warning) => line('warning', warning)),
+      : [labelled('an item', `${rangeText(least, most)} ${units}, ${sample}`)]),
+    ...fuelLines(estimate),
+    ...(paid === undefined ? [] : [labelled('combines', paidText(paid, items.count))]),
+    labelled('limits', limitWords(limits)),
+    ...incompleteMeasures(measured, limits).map((warning) => labelled('warning', warning)),
   ];
 }
 

@@ -15,6 +15,7 @@ import { folderFiles } from '../../program/files.ts';
 import { createExecutor } from '../../sandbox/executor/pool.ts';
 import { ownKeys } from '../account/keys.ts';
 import { scratchFolder, waitNotes } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
@@ -89,13 +90,11 @@ export async function auditRemote(
   trustName: string | undefined,
   context: Context,
 ): Promise<AuditedReceipt> {
-  const { signal, onExit } = context;
+  const { signal } = context;
   const trust = await chosenTrust(client, trustName, context);
   const receipt = await client.receipt(job, { signal });
-  const scratch = scratchFolder(context);
-  const executor = await createExecutor({ readable: [scratch], children: 1 });
-  onExit(() => executor.close());
-  const parts = { executor, files: folderFiles(scratch), suite: nativeSuite, signal };
+  const executor = await sandboxFor(context);
+  const parts = { executor, files: executor.files, suite: nativeSuite, signal };
   const settled = await settleReceipt(receipt, trust, {
     ...parts,
     programOf: (cid) => fetchProgram(client, cid, signal),

@@ -13,11 +13,6 @@ import { standardInput } from '../frame/files.ts';
 /** Limit on the bytes read from standard input. An invitation has at most 152. */
 const readBytesMax = 1_024;
 
-async function opened(text: string) {
-  const invitation = parseInvitation(text);
-  return { giftOf, invitation, key: nativeKeys(invitation.seed).publicKey };
-}
-
 export async function invited(
   account: MachineAccount,
   name: string,
@@ -28,7 +23,8 @@ export async function invited(
     if (!text.endsWith('.many')) output.warn(`${name} has no copy; keep this text: ${text}`);
   };
   const text = await account.invite(name, { ...limits, before });
-  const { invitation, key } = await opened(text);
+  const invitation = parseInvitation(text);
+  const key = nativeKeys(invitation.seed).publicKey;
   if (invitation.use === 'many')
     output.note(
       `to take it back: ${output.typed(`anwansi machine revoke ${name} --from ${hex(key)}`)}`,
@@ -56,7 +52,8 @@ export async function shownInvitation(
   text: string,
   signal: AbortSignal,
 ): Promise<readonly [unknown, ...string[]]> {
-  const { giftOf, invitation, key } = await opened(text);
+  const invitation = parseInvitation(text);
+  const key = nativeKeys(invitation.seed).publicKey;
   const capability = (await giftOf({ node, signal }, key, invitation))?.capabilities[0] ?? null;
   const [address, { use }] = [hex(invitation.address), invitation];
   return [

@@ -29,7 +29,15 @@ import {
 } from '../account/keys.ts';
 import { accountOptions } from '../connection/account-options.ts';
 import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
-import { askNode, latestList, maxAge, shortened, waitNotes } from '../connection/connect.ts';
+import {
+  askNode,
+  latestList,
+  limitOption,
+  maxAge,
+  shortened,
+  trustFileOption,
+  waitNotes,
+} from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { catalogued, orderActions } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
@@ -46,10 +54,7 @@ const defaultStorageMB = Math.floor((Number(defaultBudgetFactor) * depositBytes)
 
 const text = (placeholder: string, describe: string) =>
   ({ kind: 'text', placeholder, describe }) as const;
-const trust = {
-  ...text('FILE|dev', 'Trust file for the proofs (default: fetched from the node).'),
-  orSource: true,
-} as const;
+const trust = trustFileOption('Trust file for the proofs (default: fetched from the node).');
 const name = {
   kind: 'text',
   describe: 'Your name for a capability, a built-in machine, or an address.',
@@ -352,14 +357,7 @@ const log = defineCommand({
   arguments: { name },
   options: {
     ...accountOptions,
-    limit: {
-      kind: 'integer',
-      placeholder: 'N',
-      describe: 'Maximum number of changes.',
-      min: 1,
-      max: 8_192,
-      default: 20,
-    },
+    limit: limitOption('Maximum number of changes.', 8_192),
   },
   run: (context, values) =>
     acting(context, values, async ({ account, client }) => {

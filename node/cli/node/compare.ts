@@ -2,7 +2,7 @@
 
 import { bareDigits } from '../../base/saved-text.ts';
 import { resultDocument } from '../../verifier/document.ts';
-import { openClient } from '../connection/connect.ts';
+import { openClient, trustFileOption } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import { defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -22,12 +22,7 @@ export const nodeCompare = defineCommand({
   ],
   options: {
     api: { kind: 'repeated', placeholder: 'URL', describe: 'URL of a node. Repeat for each node.' },
-    trust: {
-      kind: 'text',
-      placeholder: 'FILE|dev',
-      orSource: true,
-      describe: 'Your trust file (required).',
-    },
+    trust: trustFileOption('Your trust file (required).'),
     job: { kind: 'text', placeholder: 'ID', describe: 'The whole id of a job that has ended.' },
     tokenFile: {
       kind: 'source',

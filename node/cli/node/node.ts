@@ -9,14 +9,15 @@ import { defaultConfigFile, defaultPorts } from '../../base/defaults.ts';
 import { writeOnce, writeWhole } from '../../base/files.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { plainText, seatsText, shellWord, validatorText } from '../../base/text.ts';
-import type { Client, DutyView, Finding, Peer, Status } from '../../client/http/http.ts';
+import type { DutyView, Finding, PageOptions, Peer, Status } from '../../client/http/http.ts';
 import { configTemplate } from '../../validator/operator/config.ts';
 import { formatValidator, seatOf } from '../../validator/operator/genesis.ts';
 import { makeKeys, readKey } from '../../validator/operator/keys.ts';
 import {
   agoText,
   askNode,
-  everyPage,
+  latestList,
+  limitOption,
   nodeOptions,
   openClient,
   shortened,
@@ -162,21 +163,13 @@ export const nodePeers = defineCommand({
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
-      const peers = await allPeers(client, signal);
+      const ask = (page: PageOptions) => client.peers({ ...page, signal });
+      const { data: peers } = await latestList(ask, peerCountMax);
       if (peers.length === 0)
         output.note('no peers: `anwansi node doctor` can help to find out why');
       output.result({ peers }, peerTable(peers));
     }),
 });
-
-async function allPeers(client: Client, signal: AbortSignal): Promise<readonly Peer[]> {
-  const peers: Peer[] = [];
-  for await (const peer of everyPage((page) => client.peers({ ...page, signal }))) {
-    peers.push(peer);
-    if (peers.length === peerCountMax) break;
-  }
-  return peers;
-}
 
 function peerTable(peers: readonly Peer[]): string {
   const isClosed = peers.some(({ role }) => role !== undefined);
@@ -211,25 +204,15 @@ export const nodeDuties = defineCommand({
   ],
   options: {
     ...nodeOptions,
-    limit: {
-      kind: 'integer',
-      placeholder: 'N',
-      describe: 'Maximum number of assignments.',
-      min: 1,
-      max: 10_000,
-      default: 20,
-    },
+    limit: limitOption('Maximum number of assignments.', 10_000),
   },
   run: (context, values) =>
     askNode(values, context, async (client) => {
       const { output, signal } = context;
-      const duties: DutyView[] = [];
-      let more = false;
-      for await (const duty of everyPage((page) => client.duties({ ...page, signal }))) {
-        more = duties.length === values.limit;
-        if (more) break;
-        duties.push(duty);
-      }
+      const { limit } = values;
+      const { data } = await latestList((page) => client.duties({ ...page, signal }), limit + 1);
+      const duties = data.slice(0, limit);
+      const more = data.length > limit;
       if (more) output.note(`showing the latest ${duties.length}; use --limit for more`);
       const summary = await client.dutySummary({ signal });
       output.note(plainText(summary.text, 400));

@@ -243,8 +243,7 @@ async function askForSeat(session: SeatState, staked: string | undefined): Promi
   const { seat, consent } = await offered(session);
   const key = hex(seat.publicKey);
   const bond = staked === undefined ? BigInt(epoch.leastBond) : parseTokens(staked, '--bond');
-  const known = seatWith(epoch, key);
-  if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+  checkUnseated(epoch, key);
   if (bond < BigInt(epoch.leastBond)) {
     const short = `a bond of ${bond} tokens is too low: this network asks for ${epoch.leastBond}`;
     throw catalogued('SEAT_BOND_TOO_LOW', short);
@@ -265,10 +264,12 @@ async function askForSeat(session: SeatState, staked: string | undefined): Promi
   warnIfKeyDiffers(after, key, session);
 }
 
-/** Describes the seat that a key already holds or is about to hold. */
-function seatedText({ key, seat, joins }: EpochSeat): string {
-  const what = joins === null ? `has seat ${seat}` : `votes ${turnText(joins)}`;
-  return `the key ${shortened(key)} ${what} already`;
+/** @throws CliError SEAT_KEY_USED if the key already holds a seat, or is about to */
+function checkUnseated(epoch: EpochView, key: string): void {
+  const known = seatWith(epoch, key);
+  if (known === undefined) return;
+  const what = known.joins === null ? `has seat ${known.seat}` : `votes ${turnText(known.joins)}`;
+  throw catalogued('SEAT_KEY_USED', `the key ${shortened(key)} ${what} already`);
 }
 
 /** Warns if the node does not have the seat's key, because the seat would then be silent. */
@@ -301,8 +302,7 @@ export const nodeAdmit = defineCommand({
         throw catalogued('SEATS_OPEN', 'in this network anyone who stakes a bond can join');
       const bytes = await newcomerKey(values.key, session);
       const key = hex(bytes);
-      const known = seatWith(epoch, key);
-      if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+      checkUnseated(epoch, key);
       if (!epoch.seats.some((one) => one.owner === hex(owner.publicKey)))
         throw catalogued(
           'SEAT_UNKNOWN',
@@ -350,9 +350,7 @@ export const nodeAccuse = defineCommand({
   },
   ignoresSaved: ownNodeOptions,
   run: (context, values) =>
-    withSeats(values, context, async (session) => {
-      await accuseSigners(values.file, session);
-    }),
+    withSeats(values, context, (session) => accuseSigners(values.file, session)),
 });
 
 export const nodeLeave = defineCommand({
@@ -419,8 +417,7 @@ async function replaceKeys(session: SeatState, named: string | undefined): Promi
   const { context, owner, epoch } = session;
   const { seat, consent } = await offered(session);
   const key = hex(seat.publicKey);
-  const known = seatWith(epoch, key);
-  if (known !== undefined) throw catalogued('SEAT_KEY_USED', seatedText(known));
+  checkUnseated(epoch, key);
   const old =
     named === undefined ? onlySeat(hex(owner.publicKey), epoch) : await chosenSeat(named, epoch);
   const action = { kind: 'rekey', key: unhex(old.key)!, seat, consent } as const;

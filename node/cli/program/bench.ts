@@ -16,10 +16,10 @@ import {
   estimateExit,
   failureLines,
   foreseenOf,
+  fuelLines,
   labelled,
   limitWords,
   measuredDocument,
-  rangeText,
 } from '../job/print-fuel.ts';
 
 const defaultItemCount = 16;
@@ -67,7 +67,6 @@ export const programBench = defineCommand({
   run: async (context, { program, input, params, items, item, ...values }) => {
     if (items !== undefined && item !== undefined)
       throw usageError('--items and --item exclude each other', 'Use one of them.');
-    // Loaded on demand, so that help is fast.
     const requested = fuelLimitsOf(values);
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? defaultItemCount;
@@ -116,15 +115,12 @@ function showItems({ output, onExit }: Context) {
 const guardNanoseconds = Number(guardPicosecondsPerFuel) / 1_000;
 
 function lines(bench: Bench): readonly string[] {
-  const { items, item, measured, limits, fuel } = bench;
-  const line = labelled;
-  const units = 'units of fuel';
+  const { items, item, measured, limits } = bench;
   const row = <T>(what: string, { least, median, most }: Spread<T>, show: (value: T) => string) => [
     what,
     ...[least, median, most].map(show),
   ];
   const sizes = items.bytes === null ? '' : `, ${items.bytes} bytes`;
-  const { combine, render } = measured;
   const chosenBy = items.only === undefined ? '' : ' by this item';
   const spreads =
     item === null
@@ -140,25 +136,12 @@ function lines(bench: Bench): readonly string[] {
         ];
   return [
     ...spreads,
-    line('items', `${items.count}${sizes}; ${ranText(bench)}`),
-    ...(fuel === null
-      ? []
-      : [line('all items', `about ${formatFuel(fuel)} ${units} in one execution`)]),
-    ...(combine === null || combine.count === 0
-      ? []
-      : [
-          line(
-            'a combine',
-            `${rangeText(combine.least, combine.most)} ${units}, by ${combine.count} of them`,
-          ),
-        ]),
-    ...(render === null || render.class !== null
-      ? []
-      : [line('rendering', `${formatFuel(render.fuel)} ${units}`)]),
-    ...speedLines(bench).map(([label, text]) => line(label, text)),
-    line('limits', `${limitWords(limits)}: what \`run\` would choose${chosenBy}`),
-    ...failedItems(bench).map((text) => line('failed', text)),
-    ...incompleteMeasures(bench.measured, bench.limits).map((warning) => line('warning', warning)),
+    labelled('items', `${items.count}${sizes}; ${ranText(bench)}`),
+    ...fuelLines(bench, `, by ${measured.combine?.count} of them`),
+    ...speedLines(bench),
+    labelled('limits', `${limitWords(limits)}: what \`run\` would choose${chosenBy}`),
+    ...failedItems(bench).map((text) => labelled('failed', text)),
+    ...incompleteMeasures(measured, limits).map((warning) => labelled('warning', warning)),
     ...stoppedLines(bench),
   ];
 }
@@ -169,17 +152,17 @@ function ranText({ items: { only }, benched }: Bench): string {
     : `item ${only.join(', ')} alone was run`;
 }
 
-function speedLines(bench: Bench): readonly (readonly [string, string])[] {
+function speedLines(bench: Bench): readonly string[] {
   const { nanosecondsPerFuel: each, itemsPerSecond, bytesPerSecond } = bench;
   if (each === null || itemsPerSecond === null) return [];
   const share = guardNanoseconds / each;
   const bytes = bytesPerSecond === null ? '' : `, ${(bytesPerSecond / 1e6).toFixed(1)} MB`;
   return [
-    [
+    labelled(
       'a unit',
       `${each.toFixed(3)} ns; ${guardNanoseconds} ns are allowed at worst, ${share.toFixed(0)} times as much`,
-    ],
-    ['a second', `${itemsPerSecond.toFixed(1)} items${bytes} in one sandbox`],
+    ),
+    labelled('a second', `${itemsPerSecond.toFixed(1)} items${bytes} in one sandbox`),
   ];
 }
 

@@ -76,7 +76,6 @@ export const programCheck = defineCommand({
     report: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the report.' },
   },
   run: async (context, { program, runs, seed: given, input, params, report: file }) => {
-    // Loaded on demand, so that help is fast.
     const seed = given ?? randomBytes(4).toString('hex');
     if (seed.length > seedLengthMax || !seed.isWellFormed())
       throw usageError(`a seed has at most ${seedLengthMax} characters`, 'Choose a shorter one.');

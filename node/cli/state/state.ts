@@ -12,7 +12,7 @@ import type { Client } from '../../client/http/http.ts';
 import { currentRead } from '../../client/http/latest.ts';
 import { stateDocument } from '../../verifier/document.ts';
 import { entryDocument, entryWords } from '../../verifier/state-entry.ts';
-import { askNode, maxAge, nodeOptions } from '../connection/connect.ts';
+import { askNode, maxAge, nodeOptions, trustFileOption } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { CliError, exitCodes, usageError } from '../frame/error.ts';
 import { proofOption, saveProof } from '../frame/proof-file.ts';
@@ -39,12 +39,7 @@ export const stateGet = defineCommand({
     ...nodeOptions,
     maxAge,
     proof: proofOption,
-    trust: {
-      kind: 'text',
-      placeholder: 'FILE|dev',
-      orSource: true,
-      describe: 'Trust file for verifying the proof (default: fetched from the node).',
-    },
+    trust: trustFileOption('Trust file for verifying the proof (default: fetched from the node).'),
   },
   ignoresSaved: ({ proof }) => (proof === undefined ? ['trust'] : []),
   run: (context, values) =>

@@ -11,7 +11,7 @@ import type { GivenFile } from '../../engines/sql/match-files.ts';
 import { findFiles } from '../../program/find-files.ts';
 import type { FileContent, InputSource, ProgramSource } from '../../verifier/request.ts';
 import type { VerifyReport } from '../../verifier/verify.ts';
-import { nodeOptions } from '../connection/connect.ts';
+import { nodeOptions, trustFileOption } from '../connection/connect.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 
@@ -51,12 +51,9 @@ export const verify = defineCommand({
     },
   },
   options: {
-    trust: {
-      kind: 'text',
-      placeholder: 'FILE|dev',
-      orSource: true,
-      describe: 'Trust file that identifies the network, or `dev` for any development network.',
-    },
+    trust: trustFileOption(
+      'Trust file that identifies the network, or `dev` for any development network.',
+    ),
     explain: {
       kind: 'flag',
       describe:

@@ -5,14 +5,6 @@
  * consecutive, so a node cannot leave one out. It runs each completed transition again, and must arrive at
  * the root in the record's receipt. A node can only stall the feed, which the time of its head reveals.
  *
- * - `source.ts` makes the requests, and verifies each response.
- * - `replica.ts` holds the rows, fetches those that a transition reads, and compares two versions. It
- *   uses `trie-replica.ts` for table format 2 and `legacy/paged-replica.ts` for format 1.
- * - `replay.ts` runs a transition, which gives the outcome of each order and the rows that it wrote.
- * - `start.ts` finds the record at which to begin.
- * - `one-version.ts` replays a single version, for `table log` and the explorer.
- * - `watch.ts` is the public form of the feed, with parsed values. The mirror uses the text directly.
- *
  * Failed transitions make no version. A deletion makes one without a record (Z57), and so does creating
  * the table again in format 2 (Z112).
  */

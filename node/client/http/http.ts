@@ -8,10 +8,6 @@
  * 2. `json-request.ts` sends it and checks the response against the route's schema.
  * 3. `transport.ts` applies timeouts and size limits, and retries after a broken connection.
  *    With several nodes, `node-list.ts` first chooses one.
- *
- * `blob-transfer.ts` streams blobs and verifies their content ids. `overload.ts` queues submissions
- * while the node is overloaded, and `retry.ts` lets a caller wait for a node that is restarting.
- * `error.ts` says which errors are worth a retry, and `proved.ts` keeps reads from going back in time.
  */
 
 import {
@@ -347,20 +343,12 @@ function clientOn(
   };
 }
 
-type Methods<K extends keyof Client> = Pick<Client, K>;
-
 const byId = (id: string) => ({ params: { id: checkedId(id) } });
 const byKey = (key: Uint8Array) => ({ params: { key: hex(key) } });
 const byAddress = (address: Uint8Array) => ({ params: { address: hex(address) } });
 const byCid = (cid: Cid) => ({ params: { cid: formatCid(cid) } });
 
-function chainEndpoints(
-  transport: Transport,
-): Methods<
-  'status' | 'epoch' | 'health' | 'genesis' | 'trust' | 'peers' | 'block' | 'blocks' | 'header'
-> &
-  Methods<'state' | 'stateProof' | 'snapshot' | 'duties' | 'dutySummary' | 'dissent'> &
-  Methods<'limits' | 'limitChanges'> {
+function chainEndpoints(transport: Transport) {
   const { url } = transport;
   return {
     status: (asking) => call(transport, routes.status, {}, asking, refuseStrangers),
@@ -401,13 +389,10 @@ function chainEndpoints(
       const request = { ...byKey(key), query: { proof: true } };
       return download(transport, routes.state, request, proofBytesMax, asking);
     },
-  };
+  } satisfies Partial<Client>;
 }
 
-function jobEndpoints(
-  transport: Transport,
-): Methods<'submit' | 'job' | 'jobs' | 'events' | 'result' | 'receipt' | 'cancel' | 'forget'> &
-  Methods<'output' | 'keepsOutputs' | 'uplink'> {
+function jobEndpoints(transport: Transport) {
   const slow = { answerMs: receiptAnswerMs };
   const inTurn = submissionQueue();
   return {
@@ -449,26 +434,10 @@ function jobEndpoints(
     cancel: async (id, asking) => {
       await download(transport, routes.cancelJob, byId(id), jsonBytesMax, asking);
     },
-  };
+  } satisfies Partial<Client>;
 }
 
-function accountEndpoints(
-  transport: Transport,
-  { reported }: LatestReads,
-): Methods<
-  | 'account'
-  | 'submitTransaction'
-  | 'transaction'
-  | 'expiryProof'
-  | 'machines'
-  | 'machine'
-  | 'holders'
-  | 'machineChanges'
-  | 'entries'
-  | 'waiting'
-  | 'turns'
-  | 'inbox'
-> {
+function accountEndpoints(transport: Transport, { reported }: LatestReads) {
   const inTurn = submissionQueue();
   return {
     machines: (options) => reported(page(transport, routes.machines, {}, options), options),
@@ -505,14 +474,10 @@ function accountEndpoints(
       const request = { params, query: { latestMs } };
       return download(transport, routes.expiryProof, request, proofBytesMax, asking);
     },
-  };
+  } satisfies Partial<Client>;
 }
 
-function blobEndpoints(
-  transport: Transport,
-  idleMs: number,
-  { lacking }: StoreEndpoints,
-): Methods<'putBlob' | 'putBlobs' | 'putList' | 'hasBlob' | 'getBlob'> {
+function blobEndpoints(transport: Transport, idleMs: number, { lacking }: StoreEndpoints) {
   const named = ({ cid: reported }: BlobView, cid: Cid): Cid => {
     if (reported !== formatCid(cid))
       throw mismatch(cid, `${plainText(reported, 80)}, according to the node`);
@@ -572,7 +537,7 @@ function blobEndpoints(
       return answer.status !== 404;
     },
     getBlob: (cid, asking) => checkedBlob(cid, piecesOf(transport, cid, asking)),
-  };
+  } satisfies Partial<Client>;
 }
 
 /**

@@ -3,14 +3,6 @@
  *
  * A *machine* is a program with state on the ledger. It handles its messages in *turns*, which run as
  * jobs. A *capability* is the right to send it messages, or to administer it.
- *
- * - `machine-account.ts` is the public interface, and `session.ts` the state that its methods share.
- * - `messages.ts` sends messages. `outbox.ts` signs them, so that concurrent ones share a transaction,
- *   and `answers.ts` waits for the answers in the account's inbox.
- * - Read-only calls need no turn: `ask.ts` runs the machine's step locally on proved entries,
- *   and `reading.ts` finds out whether a message is read-only.
- * - `listen.ts` is the loop of an adapter, which answers messages on behalf of the outside world.
- * - `capabilities.ts` gives and revokes capabilities, with `invitation.ts` and `sealed-context.ts`.
  */
 import { emptyUpdate } from '../../../protocol/machine/value.ts';
 import { accountOptionNames } from '../accounts/transaction.ts';

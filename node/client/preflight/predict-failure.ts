@@ -4,10 +4,6 @@
  * A job is paid for even if it fails, so this folder has the *preflight checks* that run first. They
  * start from a *measurement* (`node/program/measure.ts`), which runs a few items on this computer.
  *
- * - `fuel-limits.ts` derives the job's limits from it, and this file the failures to expect.
- * - `paid-combines.ts` and `expected-workers.ts` choose how many subtasks the job has.
- * - `laws/` tests that the result does not depend on the order of the items.
- *
  * The checks protect only the submitter. Validators and verifiers do not rely on them.
  */
 import { valueBytesMax } from '../../../protocol/params.ts';

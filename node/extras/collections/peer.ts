@@ -1,20 +1,8 @@
 /**
  * A peer: one store, the collections in it, and connections to other peers. It needs no validator.
  *
- * The logic is in protocol/collections/, as pure functions. This folder adds a store, a clock and
- * streams:
- *
- * - `collection.ts` is the API for applications. Below it, `replicator.ts` runs one transaction at a
- *   time, and forwards entries only after they are stored.
- * - `store.ts` has the store interface and the in-memory store; `browser-store.ts` and `folder-store.ts`
- *   are the other stores.
- * - `connections.ts` keeps the connections. `link.ts` sends messages over the streams from
- *   `transports.ts` and `server.ts`; `gossip.ts` connects to random servers.
- * - Built on collections: `blobs.ts` (large values), `cuts.ts` (an agreed order), `react.ts` (rules),
- *   `prove.ts` (jobs over cuts), `merge.ts` (documents), `folder/folder.ts` (files), and
- *   `replicated-reduce.ts`.
- * - `owner.ts` and `forget.ts` write the owner's charter, and `sweep.ts` applies it to each store.
- *   `memory.ts` divides up the memory cap.
+ * The logic is in protocol/collections/, as pure functions. This folder adds a store, a clock and streams.
+ * `replicator.ts` runs one transaction at a time, and forwards entries only after they are stored.
  *
  * `index.ts` is the entry point for web pages and imports nothing from Node. `node.ts` adds the features
  * that need Node.

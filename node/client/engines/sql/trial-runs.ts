@@ -51,16 +51,11 @@ export async function lacksFuel(
 ): Promise<boolean> {
   if (!canFallBack(run, query)) return false;
   const programPath = await session.files.write(run.program);
-  try {
-    const { measured } = await mapItem(
-      { ...session, programPath },
-      run.plan.parameters,
-      run.onlyItem!,
-    );
-    return measured.class === 'out-of-fuel';
-  } finally {
-    await session.files.remove(programPath);
-  }
+  const sandbox = { ...session, programPath };
+  const { measured } = await mapItem(sandbox, run.plan.parameters, run.onlyItem!).finally(() =>
+    session.files.remove(programPath),
+  );
+  return measured.class === 'out-of-fuel';
 }
 
 /**
