@@ -9,10 +9,7 @@
  *    are in `status.ts`, `jobs.ts`, `accounts.ts`, `blobs.ts`, `chain.ts`, `tables.ts` and so on.
  * 3. Every refusal is a problem document with a stable code (`error.ts`, docs/reference/codes.md).
  *
- * Clients derive their requests from the same declarations, and
- * `/openapi.json` is generated from them. `job-view.ts` and `status-view.ts` build the two largest
- * responses, `events.ts` streams the changes of a job, `results.ts` issues receipts, and `back-pressure.ts`
- * holds new work back under load.
+ * Clients derive their requests from the same declarations, and `/openapi.json` is generated from them.
  *
  * Prometheus metrics are served by a separate server (`metrics.ts`).
  */

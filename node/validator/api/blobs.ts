@@ -1,5 +1,6 @@
 /** The routes for blobs: streaming upload and download. */
 
+import type { Context } from 'hono';
 import { unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import {
@@ -137,21 +138,16 @@ function malformedList(): ApiServerError {
   return malformed('body', `1 to ${itemCountMax} content ids of ${cidBytes} bytes each`);
 }
 
-/** Fetches a blob from a peer; if none has it, it counts as unknown. */
-async function fetchFromPeers(
-  { node, peers }: ApiDeps,
-  cid: Cid,
-  signal: AbortSignal,
-): Promise<void> {
-  if (!peers().some(({ connected }) => connected)) return;
-  await node.fetch(cid, blobBytesMax, signal, stalledMsMax).catch(() => undefined);
-}
-
-function downloadRoute(deps: ApiDeps): Route {
-  const { blobs } = deps.node;
+function downloadRoute({ node, peers }: ApiDeps): Route {
+  const { blobs } = node;
   const fetches = places(fetchCountMax, 'blob fetches');
   const resume = resumableWork<void>('fetching the blob', workMsMax);
-  const revealed = revealedValues(deps.node);
+  const revealed = revealedValues(node);
+  /** Fetches a blob from a peer; if none has it, it counts as unknown. */
+  const fetchFromPeers = async (cid: Cid, signal: AbortSignal): Promise<void> => {
+    if (!peers().some(({ connected }) => connected)) return;
+    await node.fetch(cid, blobBytesMax, signal, stalledMsMax).catch(() => undefined);
+  };
   /** The size of a blob, after fetching it from peers if necessary. */
   const fetchedSize = async (
     cid: Cid,
@@ -161,9 +157,7 @@ function downloadRoute(deps: ApiDeps): Route {
     const value = await revealed(cid);
     if (value !== null) await blobs.put(value);
     else if (fetch)
-      await resume(formatCid(cid), gone, (signal) =>
-        fetches(() => fetchFromPeers(deps, cid, signal)),
-      );
+      await resume(formatCid(cid), gone, (signal) => fetches(() => fetchFromPeers(cid, signal)));
     return blobs.size(cid);
   };
   return route(routes.blob, async ({ params, query, request, context }) => {
@@ -184,9 +178,7 @@ function downloadRoute(deps: ApiDeps): Route {
     if (range !== null) headers.set('content-range', `bytes ${from}-${to - 1}/${size}`);
     headers.set('content-length', String(to - from));
     const status = range === null ? 200 : 206;
-    const { signal } = request;
-    const body = blobStream(blobs, cid, { from, to, signal, env: context.env });
-    return new Response(body, { status, headers });
+    return new Response(blobStream(blobs, cid, [from, to], context), { status, headers });
   });
 }
 
@@ -211,20 +203,14 @@ function rangeOf({ headers }: Request, size: number, cid: string): [number, numb
   return [from, to];
 }
 
-type Piece = {
-  readonly from: number;
-  /** Exclusive. */
-  readonly to: number;
-  readonly signal: AbortSignal;
-  readonly env: ApiEnv['Bindings'] | undefined;
-};
-
-/** The bytes of a blob, block by block on demand. The blob is pinned until the end. */
+/** The bytes of a range, end exclusive, block by block on demand. The blob is pinned until the end. */
 function blobStream(
   blobs: Blobs,
   cid: Cid,
-  { from, to, signal, env }: Piece,
+  [from, to]: [number, number],
+  { req, env }: Context<ApiEnv>,
 ): ReadableStream<Uint8Array> {
+  const { signal } = req.raw;
   let at = from;
   let pinned = false;
   let over = false;

@@ -4,12 +4,7 @@ import { transactionId } from '../../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import {
-  type BlockItem,
-  blockItemCodec,
-  type ItemOf,
-  transactionsIn,
-} from '../../../protocol/ledger/block.ts';
+import { blockItemCodec, transactionsIn } from '../../../protocol/ledger/block.ts';
 import { genesisCodec } from '../../../protocol/ledger/genesis.ts';
 import { type Header, headerHash } from '../../../protocol/ledger/header.ts';
 import { mapGet } from '../../../protocol/merkle/map.ts';
@@ -39,10 +34,7 @@ const forever = { 'cache-control': 'public, max-age=31536000, immutable' };
 
 /** The routes of the chain. */
 export function chainRoutes(deps: ApiDeps): readonly Route[] {
-  return [...networkRoutes(deps), ...blockRoutes(deps), stateRoute(deps)];
-}
-
-function networkRoutes({ node }: ApiDeps): readonly Route[] {
+  const { node } = deps;
   const { genesis } = node.rules;
   const bytes = genesisCodec.encode(genesis);
   const trust = formatTrust(checkpointOf(genesis, devPolicy));
@@ -55,6 +47,8 @@ function networkRoutes({ node }: ApiDeps): readonly Route[] {
       routes.trust,
       () => new Response(trust, { headers: { 'content-type': 'application/json' } }),
     ),
+    ...blockRoutes(deps),
+    stateRoute(deps),
   ];
 }
 
@@ -184,26 +178,16 @@ export function blockView({ block, certificate }: FinalBlock): BlockView {
   };
 }
 
-type ItemView = BlockView['items'][number];
-
-/** What an item is about, for each kind of item. */
-const subjects: {
-  readonly [K in BlockItem['kind']]: (item: ItemOf<K>) => Omit<ItemView, 'bytes'>;
-} = {
-  job: ({ signed }) => ({ kind: 'job', job: hex(jobId(signed.job)), seat: null, lane: null }),
-  statement: ({ signed: { statement } }) => {
-    const { kind, job, seat, lane } = statement;
-    return { kind, job: hex(job), seat, lane };
-  },
-  transaction: () => ({ kind: 'transaction', job: null, seat: null, lane: null }),
-  switch: () => ({ kind: 'switch', job: null, seat: null, lane: null }),
-};
-
-function itemView(encoded: Uint8Array): ItemView {
+/** What an item is about. Only jobs and statements have more than a kind. */
+function itemView(encoded: Uint8Array): BlockView['items'][number] {
   const item = tryDecode(blockItemCodec, encoded);
   const bytes = encoded.length;
-  if (item === null) return { kind: 'unknown', job: null, seat: null, lane: null, bytes };
-  return { ...(subjects[item.kind] as (item: BlockItem) => Omit<ItemView, 'bytes'>)(item), bytes };
+  if (item?.kind === 'statement') {
+    const { kind, job, seat, lane } = item.signed.statement;
+    return { kind, job: hex(job), seat, lane, bytes };
+  }
+  const job = item?.kind === 'job' ? hex(jobId(item.signed.job)) : null;
+  return { kind: item?.kind ?? 'unknown', job, seat: null, lane: null, bytes };
 }
 
 /** The entry of the final state under a key. */

@@ -59,13 +59,7 @@ export function epochOf(node: AnwansiNode): EpochView {
   const turn = (ahead: number) => turnOf(number + ahead, epoch, epochMs);
   const seats = seatViews([holders, ...later], left, turn);
   const ends = new Date(endMs).toISOString();
-  const admitted = requiresAdmission(cursor, rules.genesis)
-    ? { admissions: admissionsOf(cursor) }
-    : {};
   const features = featuresOf(versionAt(header, rules.genesis));
-  const motions = features.motions
-    ? { motions: motionsOf(cursor, { timeMs: header.timeMs, features }) }
-    : {};
   const stake = stakeOf(holders);
   return {
     number,
@@ -73,8 +67,8 @@ export function epochOf(node: AnwansiNode): EpochView {
     stake,
     seats,
     rules: readinessOf(node),
-    ...admitted,
-    ...motions,
+    ...(requiresAdmission(cursor, rules.genesis) && { admissions: admissionsOf(cursor) }),
+    ...(features.motions && { motions: motionsOf(cursor, { timeMs: header.timeMs, features }) }),
     ...common,
   };
 }

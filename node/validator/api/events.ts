@@ -56,17 +56,15 @@ export function readEventId(text: string): LastEvent | null {
   return { height: Number(text), end: /^0\d/.test(text) };
 }
 
-/** Opens event streams, up to the limit. */
-export type Streams = {
-  /**
-   * Streams the events of a job that follow the last one that the client received. If that was the end,
-   * the response is 204 (no content).
-   * @throws ApiServerError API_JOB_UNKNOWN, API_BUSY
-   */
-  readonly open: (id: Uint8Array, heard: LastEvent, signal: AbortSignal) => Promise<Response>;
-};
+/**
+ * Streams the events of a job that follow the last one that the client received. If that was the end,
+ * the response is 204 (no content).
+ * @throws ApiServerError API_JOB_UNKNOWN, API_BUSY
+ */
+type OpenStream = (id: Uint8Array, heard: LastEvent, signal: AbortSignal) => Promise<Response>;
 
-export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog): Streams {
+/** Opens event streams, up to the limit. */
+export function streamOpener(node: AnwansiNode, limits: StreamLimits, log: ApiLog): OpenStream {
   const shared = recent<{
     readonly at: number;
     readonly freshUntil: number;
@@ -88,47 +86,45 @@ export function openStreams(node: AnwansiNode, limits: StreamLimits, log: ApiLog
     shared.set(key, { at, freshUntil: Date.now() + limits.heartbeatMs / 2, view });
     return view;
   };
-  return {
-    open: async (id, heard, signal) => {
-      if (open >= limits.streamCountMax) {
-        const what = `${limits.streamCountMax} streams of events`;
-        throw new ApiServerError({ code: 'API_BUSY', what, retrySeconds: 5 });
-      }
-      count(1);
-      let closed = false;
-      const close = (): void => {
-        if (!closed) count(-1);
-        closed = true;
-      };
-      try {
-        // A cached view may be older than a cancellation, so the first view is always a new one.
-        const label = await node.label(id);
-        const first = await labelledView(node, id, label);
-        if (first === null) throw unknownJob(node, hex(id));
-        if (heard.end && hasEnded(first)) {
-          close();
-          return new Response(null, { status: 204 });
-        }
-        const body = streamOf({
-          node,
-          limits,
-          first,
-          after: heard.height,
-          signal,
-          id,
-          look: () => look(id, label),
-          pauseMs: () => Math.min((open - 1) * updatePauseMs, updatePauseMsMax),
-          close,
-          log,
-        });
-        return new Response(body, {
-          headers: { 'content-type': eventsType, 'x-accel-buffering': 'no' },
-        });
-      } catch (error) {
+  return async (id, heard, signal) => {
+    if (open >= limits.streamCountMax) {
+      const what = `${limits.streamCountMax} streams of events`;
+      throw new ApiServerError({ code: 'API_BUSY', what, retrySeconds: 5 });
+    }
+    count(1);
+    let closed = false;
+    const close = (): void => {
+      if (!closed) count(-1);
+      closed = true;
+    };
+    try {
+      // A cached view may be older than a cancellation, so the first view is always a new one.
+      const label = await node.label(id);
+      const first = await labelledView(node, id, label);
+      if (first === null) throw unknownJob(node, hex(id));
+      if (heard.end && hasEnded(first)) {
         close();
-        throw error;
+        return new Response(null, { status: 204 });
       }
-    },
+      const body = streamOf({
+        node,
+        limits,
+        first,
+        after: heard.height,
+        signal,
+        id,
+        look: () => look(id, label),
+        pauseMs: () => Math.min((open - 1) * updatePauseMs, updatePauseMsMax),
+        close,
+        log,
+      });
+      return new Response(body, {
+        headers: { 'content-type': eventsType, 'x-accel-buffering': 'no' },
+      });
+    } catch (error) {
+      close();
+      throw error;
+    }
   };
 }
 
@@ -155,7 +151,7 @@ function streamOf(options: StreamOptions) {
   const { node, limits, first, after, signal, id, look, pauseMs, close, log } = options;
   const until = Date.now() + limits.lifeMs;
   const bell = alarm();
-  const filter = eventFilter(first, after);
+  const eventOf = eventFilter(first, after);
   let beatAt = Date.now() + limits.heartbeatMs;
   let over = false;
   let cancelled = false;
@@ -186,7 +182,7 @@ function streamOf(options: StreamOptions) {
       const looks = pending === null && (bell.takeRung() || beat);
       const view: JobView | null = pending ?? (looks ? await look() : null);
       pending = null;
-      const text = view === null ? null : filter.eventOf(view);
+      const text = view === null ? null : eventOf(view);
       if (text !== null || beat) {
         beatAt = Date.now() + limits.heartbeatMs;
         return text ?? ': still here\n\n';
@@ -222,18 +218,16 @@ function streamOf(options: StreamOptions) {
 function eventFilter(first: JobView, after: number) {
   let lastSent = first.at <= after && !hasEnded(first) ? contentOf(first) : '';
   let height = after;
-  return {
-    /** The event for a view; null if nothing has changed. */
-    eventOf: (view: JobView): string | null => {
-      const ended = hasEnded(view);
-      // Some changes happen without a block, such as which seats are awaited.
-      const content = ended ? '' : contentOf(view);
-      if (!ended && (view.at < height || content === lastSent)) return null;
-      lastSent = content;
-      height = Math.max(height, view.at);
-      const [kind, id] = ended ? ['ended', `0${view.at}`] : ['seen', view.at];
-      return `event: ${kind}\nid: ${id}\ndata: ${JSON.stringify(view)}\n\n`;
-    },
+  /** The event for a view; null if nothing has changed. */
+  return (view: JobView): string | null => {
+    const ended = hasEnded(view);
+    // Some changes happen without a block, such as which seats are awaited.
+    const content = ended ? '' : contentOf(view);
+    if (!ended && (view.at < height || content === lastSent)) return null;
+    lastSent = content;
+    height = Math.max(height, view.at);
+    const [kind, id] = ended ? ['ended', `0${view.at}`] : ['seen', view.at];
+    return `event: ${kind}\nid: ${id}\ndata: ${JSON.stringify(view)}\n\n`;
   };
 }
 

@@ -15,7 +15,7 @@ import type { Backlog } from './back-pressure.ts';
 import { places } from './body.ts';
 import type { ApiDeps } from './dependencies.ts';
 import { ApiServerError, malformed, RulingError, refused } from './error.ts';
-import { type LastEvent, openStreams, readEventId, type StreamLimits } from './events.ts';
+import { type LastEvent, readEventId, type StreamLimits, streamOpener } from './events.ts';
 import { jobView, unknownJob } from './job-view.ts';
 import { laneRoutes } from './lanes.ts';
 import { openResults } from './results.ts';
@@ -34,7 +34,7 @@ const scannedCountMax = 1_000;
 
 /** The routes of jobs. */
 export function jobRoutes(deps: ApiDeps, backlog: Backlog, limits: StreamLimits): readonly Route[] {
-  const streams = openStreams(deps.node, limits, deps.log);
+  const openStream = streamOpener(deps.node, limits, deps.log);
   const results = openResults(deps);
   return [
     submitRoute(deps, backlog),
@@ -45,7 +45,7 @@ export function jobRoutes(deps: ApiDeps, backlog: Backlog, limits: StreamLimits)
     ...storeRoutes(deps),
     ...laneRoutes(deps),
     route(routes.jobEvents, ({ params, request }) =>
-      streams.open(unhex(params.id)!, lastEvent(request), request.signal),
+      openStream(unhex(params.id)!, lastEvent(request), request.signal),
     ),
     route(routes.jobResult, async ({ params }) =>
       bytesResponse(await results.result(unhex(params.id)!), bytesType, {

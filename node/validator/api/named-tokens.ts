@@ -5,6 +5,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { makeFolder, writeSecretOnce } from '../../base/files.ts';
 import { namesInFolder } from '../../base/folders.ts';
 
@@ -45,11 +46,8 @@ export async function listTokens(folder: string): Promise<readonly NamedToken[]>
 
 function readToken(folder: string, name: string): { scope: TokenScope; digest: string } | null {
   if (!isTokenName(name)) return null;
-  try {
-    const [word, digest = ''] = readFileSync(join(folder, name), 'utf8').trim().split(' ');
-    const scope = tokenScopes.find((one) => one === word);
-    return scope === undefined ? null : { scope, digest };
-  } catch {
-    return null;
-  }
+  const text = tryOrNull(() => readFileSync(join(folder, name), 'utf8')) ?? '';
+  const [word, digest = ''] = text.trim().split(' ');
+  const scope = tokenScopes.find((one) => one === word);
+  return scope === undefined ? null : { scope, digest };
 }

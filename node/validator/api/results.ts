@@ -43,16 +43,14 @@ export type Results = {
 export function openResults(deps: ApiDeps): Results {
   const { node, log } = deps;
   const make = rememberingMaker();
-  const receipt = (id: Uint8Array): Promise<Uint8Array> =>
-    make(`receipt ${hex(id)}`, async () => {
-      const bytes = await node.receipt(id);
-      log({ kind: 'receipt', job: hex(id), bytes: bytes.length });
-      return bytes;
-    });
   return {
     receipt: async (id) => {
       await requireReceiptState(deps, id);
-      return receipt(id);
+      return make(`receipt ${hex(id)}`, async () => {
+        const bytes = await node.receipt(id);
+        log({ kind: 'receipt', job: hex(id), bytes: bytes.length });
+        return bytes;
+      });
     },
     result: async (id) => {
       const view = await endedJob(deps, id);

@@ -64,7 +64,7 @@ export function statusOf(
   const hearing = hearingOf(node, now);
   const clock = clockOf(node, now);
   const snapshot = node.history.catchUp?.progress();
-  const { sync, reason } = syncView(node, now, hearing, clock);
+  const { sync, reason } = syncView(node, now);
   const openJobs = new StateCursor(map).open().length;
   const catchUp = sync === 'stalled' ? null : catchUpOf(node, clock, openJobs);
   const tableSpace = tableSpaceOf(node, tableGrowth);
@@ -105,17 +105,8 @@ export function statusOf(
   };
 }
 
-function syncView(
-  node: AnwansiNode,
-  now: number,
-  hearing: HeardSeats,
-  clock: ClockView,
-): Pick<Status, 'sync' | 'reason'> {
-  const times = { now, startedAt: node.startedAt, clock, isBehind: isBehindChain(node, now) };
-  const running: Sync = node.history.catchUp?.progress()
-    ? ['syncing', 'NODE_BEHIND']
-    : syncOf(node.state(), hearing, times);
-  const [sync, code]: Sync = node.failure() === null ? running : ['stalled', 'NODE_STOPPED'];
+function syncView(node: AnwansiNode, now: number): Pick<Status, 'sync' | 'reason'> {
+  const [sync, code] = syncOf(node, now);
   return { sync, reason: code === null ? null : reasonOf(code) };
 }
 
@@ -125,8 +116,7 @@ export function finalFreshness(
   timeMs: number = node.state().final.header.timeMs,
 ): Freshness {
   const now = Date.now();
-  const status = syncView(node, now, hearingOf(node, now), clockOf(node, now));
-  return freshnessOf(timeMs, status, now);
+  return freshnessOf(timeMs, syncView(node, now), now);
 }
 
 /** Null if chain time is current, or only seems to lag because this node's clock is fast. */
@@ -144,36 +134,24 @@ function catchUpOf(
   return isClockFast ? null : { behindMs, remainingMs };
 }
 
-type Sync = readonly [Status['sync'], code: string | null];
-
-type SyncTimes = {
-  readonly now: number;
-  readonly startedAt: number;
-  readonly clock: ClockView;
-  /** Whether this clock is behind the last final block. */
-  readonly isBehind: boolean;
-};
-
-function syncOf(
-  state: ReplicaState,
-  { heard, needed, stalled }: HeardSeats,
-  { now, startedAt, clock, isBehind }: SyncTimes,
-): Sync {
+function syncOf(node: AnwansiNode, now: number): readonly [Status['sync'], code: string | null] {
+  if (node.failure() !== null) return ['stalled', 'NODE_STOPPED'];
+  if (node.history.catchUp?.progress()) return ['syncing', 'NODE_BEHIND'];
+  const { heard, needed, stalled } = hearingOf(node, now);
   if (stalled) return ['stalled', 'NETWORK_NO_QUORUM'];
+  const state = node.state();
   const { finalRef, engine, rules } = state;
   const lateMs = now - state.final.header.timeMs;
   const old = lateMs > stallMs;
   if (lacksBlocks(state, old)) return ['syncing', 'NODE_BEHIND'];
-  if (heard.length < needed && now - startedAt <= stallMs) return ['syncing', 'NODE_STARTING'];
+  if (heard.length < needed && now - node.startedAt <= stallMs) return ['syncing', 'NODE_STARTING'];
   // Chain time behind the clock does not by itself mean a stall: after an outage it catches up while
   // blocks become final. A whole round of leaders without a final block is a stall.
   const round = engine.view - finalRef.view > rules.ledger.seats.length;
   // With a clock behind the chain, the age of a block cannot be measured.
-  if (!round || !(old || isBehind)) return ['synced', null];
-  return [
-    'stalled',
-    clocksHinder(clock, heard, needed) ? 'NETWORK_CLOCKS_APART' : 'NODE_NO_PROGRESS',
-  ];
+  if (!round || !(old || isBehindChain(node, now))) return ['synced', null];
+  const areClocksApart = clocksHinder(clockOf(node, now), heard, needed);
+  return ['stalled', areClocksApart ? 'NETWORK_CLOCKS_APART' : 'NODE_NO_PROGRESS'];
 }
 
 /** Whether certified blocks are missing here, not counting one that is being fetched. */
