@@ -33,13 +33,14 @@ import { peerIdFromPrivateKey } from '@libp2p/peer-id';
 import type { Multiaddr } from '@multiformats/multiaddr';
 import { assert, mark } from '../../../protocol/assert.ts';
 import { hex } from '../../../protocol/bytes.ts';
+import { turns } from '../../base/async.ts';
 import type { Network, NetworkHandlers, Topic } from '../../base/interfaces.ts';
 import { NetworkError } from './error.ts';
 import { hangUp, startWatchdog, type Watchdog } from './gossip/ban-and-repair.ts';
 import { type Gossip, startGossip } from './gossip/gossip.ts';
-import { createHost, type Host } from './libp2p-host.ts';
+import { createHost, type Host, type HostDeps } from './libp2p-host.ts';
 import { type NetworkEvent, type NetworkLog, strangerMs, type Unreachable } from './limits.ts';
-import { type NetworkNames, networkNames } from './names.ts';
+import { networkNames } from './names.ts';
 import { listeningOf, stopHost } from './patches/host-internals.ts';
 import { checkLibrary } from './patches/library-check.ts';
 import type { SavedAddresses } from './peers/address-book.ts';
@@ -61,7 +62,7 @@ import {
 } from './peers/dial-peers.ts';
 import { type AddressDirectory, addressDirectory } from './peers/directory.ts';
 import { type ReportedPeer, type Searches, startSearches } from './peers/discovery.ts';
-import { type BanList, banList } from './peers/expiring-peer-list.ts';
+import { banList } from './peers/expiring-peer-list.ts';
 import { type NameExchange, nameExchange } from './peers/name-exchange.ts';
 import { type PeerBudgets, peerBudgets } from './peers/peer-budget.ts';
 import { lineOf } from './requests/line.ts';
@@ -174,7 +175,8 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
   };
   for (const address of [...listen, ...announce, ...peers]) readAddress(address);
   for (const address of peers) await redial.add(address);
-  const inTurn = turns();
+  // Starts and stops run one after the other, in the order of the calls.
+  const { exclusive } = turns();
   let bound: readonly string[] = listen;
 
   const addresses = (): readonly string[] => {
@@ -211,8 +213,8 @@ export async function createLibp2pNetwork(options: Libp2pNetworkOptions): Promis
     self,
     directory,
     validatorNames,
-    start: (handlers) => inTurn(() => start(handlers)),
-    stop: () => inTurn(stop),
+    start: (handlers) => exclusive('host', () => start(handlers)),
+    stop: () => exclusive('host', stop),
     publish: (topic, bytes) => running?.gossip.publish(topic, bytes),
     send: (peer, bytes) => running?.gossip.send(peer, bytes) ?? false,
     peers: () => [...here],
@@ -288,16 +290,6 @@ function knownPeers(
   });
 }
 
-/** Runs starts and stops one after the other, in the order of the calls. */
-function turns(): (act: () => Promise<void>) => Promise<void> {
-  let last: Promise<void> = Promise.resolve();
-  return (act) => {
-    const next = last.then(act);
-    last = next.catch(() => undefined);
-    return next;
-  };
-}
-
 /** Where to listen after a restart: on the same port as before, because peers know it. */
 function boundAgain(listen: readonly string[], addresses: readonly string[]): readonly string[] {
   const port = /\/tcp\/(\d+)/.exec(addresses[0] ?? '')?.[1];
@@ -308,17 +300,10 @@ function boundAgain(listen: readonly string[], addresses: readonly string[]): re
 // Starts everything that exists only while the network runs, and stops it in reverse order.
 
 /** The state that persists while the network is stopped. */
-export type Setup = {
+export type Setup = HostDeps & {
   readonly privateKey: PrivateKey;
-  readonly names: NetworkNames;
-  readonly bans: BanList;
-  readonly budgets: PeerBudgets;
   readonly redial: Redial;
   readonly strangers: RefusedPeers;
-  /** Whether to discover peers through connected ones. */
-  readonly discover: boolean;
-  readonly announce: readonly string[];
-  readonly closed?: GateDeps | undefined;
   /** Peers of our network that are connected now. */
   readonly here: Set<string>;
   readonly log: NetworkLog;
@@ -498,16 +483,13 @@ function dialable(
   return targets.filter((target) => target.toString().endsWith(`/p2p/${peer}`));
 }
 
-const firstOf = (address: Multiaddr): { readonly name: string; readonly value?: string } =>
-  address.getComponents()[0] ?? { name: '' };
-
 /** Whether it is an IP address with a TCP port and nothing else except a peer id. */
 function isDialable(address: Multiaddr): boolean {
   return /^\/ip[46]\/[0-9a-f.:]+\/tcp\/[1-9]\d*(\/p2p\/\w+)?$/i.test(address.toString());
 }
 
 function isLoopback(address: Multiaddr): boolean {
-  const { name, value = '' } = firstOf(address);
+  const { name = '', value = '' } = address.getComponents()[0] ?? {};
   return name === 'ip4' ? value.startsWith('127.') : name === 'ip6' && value === '::1';
 }
 

@@ -13,6 +13,7 @@ import {
   keyWarning,
 } from '../api/status-view.ts';
 import type { NetworkEvent, Unreachable } from '../network/limits.ts';
+import { setNewest } from '../network/set-newest.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import { differingRemedy, laneFindings } from './lane-findings.ts';
 import { seatLines } from './seat-log.ts';
@@ -73,12 +74,7 @@ export function seldom(now: () => number = () => performance.now()): LogLimiter 
       known.heldBack += 1;
       return null;
     }
-    last.delete(thing);
-    last.set(thing, { at: now(), heldBack: 0 });
-    for (const oldest of last.keys()) {
-      if (last.size <= rememberedMax) break;
-      last.delete(oldest);
-    }
+    setNewest(last, thing, { at: now(), heldBack: 0 }, rememberedMax);
     return known === undefined || known.heldBack === 0 ? {} : { heldBack: known.heldBack };
   };
 }

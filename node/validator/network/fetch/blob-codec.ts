@@ -1,6 +1,6 @@
 /** The requests and responses by which peers exchange blobs. */
 import { mark } from '../../../../protocol/assert.ts';
-import { type Codec, codec } from '../../../../protocol/codec/codec.ts';
+import { type CodecOf, codec } from '../../../../protocol/codec/codec.ts';
 import { CodecError } from '../../../../protocol/codec/error.ts';
 import { type Shape, struct, uint, union } from '../../../../protocol/codec/schema.ts';
 import {
@@ -16,10 +16,7 @@ import { blobBlockBytes, cidBytes } from '../../../../protocol/params.ts';
 export const listPieceCountMax = Math.ceil(listBlobBytesMax / blobBlockBytes);
 
 /** A piece of a blob or list; the content id is that of the whole. */
-export type BlobRequest =
-  | { readonly kind: 'manifest'; readonly cid: Cid }
-  | { readonly kind: 'block'; readonly cid: Cid; readonly index: number }
-  | { readonly kind: 'list'; readonly cid: Cid; readonly index: number };
+export type BlobRequest = CodecOf<typeof blobRequestCodec>;
 
 /**
  * The requested piece, or `absent`. A piece of a list includes the total size, because a list has no
@@ -40,20 +37,14 @@ const cidShape: Shape<Cid> = {
 };
 
 /** @see spec/protocol/network.md W26 */
-export const blobRequestCodec: Codec<BlobRequest> = codec(
+export const blobRequestCodec = codec(
   'blob request',
   cidBytes + 16,
   union({
-    manifest: struct<{ cid: Cid }>({ cid: cidShape }),
-    block: struct<{ cid: Cid; index: number }>({
-      cid: cidShape,
-      index: uint(blobBlockCountMax - 1),
-    }),
-    list: struct<{ cid: Cid; index: number }>({
-      cid: cidShape,
-      index: uint(listPieceCountMax - 1),
-    }),
-  }) as Shape<BlobRequest>,
+    manifest: struct({ cid: cidShape }),
+    block: struct({ cid: cidShape, index: uint(blobBlockCountMax - 1) }),
+    list: struct({ cid: cidShape, index: uint(listPieceCountMax - 1) }),
+  }),
 );
 
 /** The first byte of an answer: its kind. */

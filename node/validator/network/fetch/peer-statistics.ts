@@ -1,6 +1,7 @@
 /** Remembers the latency and failures of peers across blobs. Penalties decay with time. */
 import { mark } from '../../../../protocol/assert.ts';
 import { recent } from '../../../../protocol/lru.ts';
+import { setNewest } from '../set-newest.ts';
 
 /** Latency and failures of peers. Times are milliseconds of a monotonic clock. */
 export type PeerStatistics = {
@@ -49,26 +50,16 @@ export function standing(): PeerStatistics {
   const known = new Map<string, PeerRecord>();
   const misses = recent<{ readonly count: number; readonly atMs: number }>(missedCountMax);
   const pair = (peer: string, blob: string): string => `${blob} ${peer}`;
-  const faultOf = ({ fault, atMs }: PeerRecord, nowMs: number): number =>
-    fault * 0.5 ** ((nowMs - atMs) / forgiveMs);
-  const put = (peer: string, entry: PeerRecord): void => {
-    known.delete(peer);
-    known.set(peer, entry);
-    for (const oldest of known.keys()) {
-      if (known.size <= peerCountMax) break;
-      known.delete(oldest);
-    }
-  };
+  const put = (peer: string, entry: PeerRecord): void =>
+    setNewest(known, peer, entry, peerCountMax);
   const at = (peer: string, nowMs: number): PeerRecord => {
     const entry = known.get(peer);
     if (entry === undefined) return { fault: 0, atMs: nowMs, typicalMs: null };
-    return { ...entry, fault: faultOf(entry, nowMs), atMs: nowMs };
+    const fault = entry.fault * 0.5 ** ((nowMs - entry.atMs) / forgiveMs);
+    return { ...entry, fault, atMs: nowMs };
   };
   return {
-    fault: (peer, nowMs) => {
-      const entry = known.get(peer);
-      return entry === undefined ? 0 : faultOf(entry, nowMs);
-    },
+    fault: (peer, nowMs) => at(peer, nowMs).fault,
     isProven: (peer) => (known.get(peer)?.typicalMs ?? null) !== null,
     typicalMs: (peer) => known.get(peer)?.typicalMs ?? null,
     succeededMs: (peer) => known.get(peer)?.succeededMs ?? 0,

@@ -37,6 +37,7 @@ import { type GossipChecks, screenGossip } from '../patches/gossip-incoming.ts';
 import { internalsOf } from '../patches/gossip-internals.ts';
 import { repairGossip } from '../patches/gossip-repairs.ts';
 import type { PeerBudgets } from '../peers/peer-budget.ts';
+import { setNewest } from '../set-newest.ts';
 
 /** Scores below which a peer gets no gossip, gets none of our own messages, or is ignored. */
 export const scoreThresholds = {
@@ -268,16 +269,13 @@ function directFrameReceiver(
   accepted: () => void,
 ): GossipChecks['takeDirectFrame'] {
   const countInvalid = invalidMessageCounter(banPeer);
-  const take = (peer: string, data: Uint8Array): void => {
-    const verdict = received?.(data, peer);
-    if (verdict?.verdict === 'accept') accepted();
-    if (verdict === undefined || verdict.verdict === 'accept') return;
-    log({ kind: 'judged', topic: 'direct', peer, verdict: verdict.verdict, code: verdict.code });
-    if (verdict.verdict === 'reject') countInvalid(peer, performance.now());
-  };
   return (peer, data) => {
     try {
-      take(peer, data);
+      const verdict = received?.(data, peer);
+      if (verdict?.verdict === 'accept') accepted();
+      if (verdict === undefined || verdict.verdict === 'accept') return;
+      log({ kind: 'judged', topic: 'direct', peer, verdict: verdict.verdict, code: verdict.code });
+      if (verdict.verdict === 'reject') countInvalid(peer, performance.now());
     } catch (cause) {
       const error = new NetworkError({ code: 'NETWORK_JUDGE_FAILED', topic: 'direct' }, cause);
       log({ kind: 'error', error });
@@ -362,13 +360,7 @@ function invalidMessageCounter(
   return (peer, nowMs) => {
     const last = counts.get(peer) ?? { count: 0, atMs: nowMs };
     const count = Math.max(0, last.count - (nowMs - last.atMs) / forgiveMs) + 1;
-    // Inserted again at the end, so that the oldest entries come first.
-    counts.delete(peer);
-    counts.set(peer, { count, atMs: nowMs });
-    for (const oldest of counts.keys()) {
-      if (counts.size <= countedPeerCountMax) break;
-      counts.delete(oldest);
-    }
+    setNewest(counts, peer, { count, atMs: nowMs }, countedPeerCountMax);
     if (count > falseCountMax) banPeer(peer);
   };
 }

@@ -39,24 +39,19 @@ export function withoutDials(components: KadDHTComponents): KadDHTComponents {
     const kept = Object.entries(tags).filter(([name]) => !name.startsWith(KEEP_ALIVE));
     return peerStore.merge(peer, { ...data, tags: Object.fromEntries(kept) }, options);
   };
-  const replaced = new Map<unknown, unknown>([
-    ['openStream', openStream],
+  return instead(components, {
     // Nothing is dialled here; it is enough that the addresses are valid.
-    ['isDialable', async () => true],
-  ]);
-  const parts = new Map<unknown, unknown>([
-    ['connectionManager', instead(connectionManager, (key) => replaced.get(key))],
-    ['peerStore', instead(peerStore, (key) => (key === 'merge' ? merge : undefined))],
-    ['ping', instead(ping, (key) => (key === 'ping' ? pingHere : undefined))],
-  ]);
-  return instead(components, (key) => parts.get(key));
+    connectionManager: instead(connectionManager, { openStream, isDialable: async () => true }),
+    peerStore: instead(peerStore, { merge }),
+    ping: instead(ping, { ping: pingHere }),
+  });
 }
 
 /** The same object with some members replaced. */
-function instead<T extends object>(object: T, other: (key: string | symbol) => unknown): T {
+function instead<T extends object>(object: T, members: object): T {
   return new Proxy(object, {
     get: (target, key) => {
-      const value: unknown = other(key) ?? Reflect.get(target, key);
+      const value: unknown = Reflect.get(Object.hasOwn(members, key) ? members : target, key);
       return typeof value === 'function' ? (value.bind(target) as unknown) : value;
     },
   });

@@ -1,5 +1,6 @@
 /** Runs Noise's ChaCha20-Poly1305 in libsodium, because Node creates a cipher object for each packet. */
 import type { ConnectionEncrypter } from '@libp2p/interface';
+import { tryOrNull } from '../../../../protocol/errors.ts';
 import { requireSodium } from '../../../base/sodium.ts';
 import { patch } from './patches.ts';
 
@@ -53,12 +54,8 @@ export function withSodiumCipher<C>(
   make: (components: C) => ConnectionEncrypter,
   load: () => unknown = requireSodium,
 ): (components: C) => ConnectionEncrypter {
-  let cipher: NoiseCipher;
-  try {
-    cipher = sodiumCipher(load() as CipherAddon);
-  } catch {
-    return make;
-  }
+  const cipher = tryOrNull(() => sodiumCipher(load() as CipherAddon));
+  if (cipher === null) return make;
   return (components) => {
     const encrypter = make(components);
     const { crypto } = encrypter as unknown as { readonly crypto: NoiseCipher };

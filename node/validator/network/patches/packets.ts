@@ -60,14 +60,8 @@ function hold(connection: MessageStream): void {
 
 // Sends everything that was written in one turn of the event loop at once: fewer, larger packets.
 
-/** The data that was written on one connection and not sent yet. */
-type Outbox = {
-  /** Sends it now. */
-  readonly flush: () => void;
-};
-
-/** Outboxes to send at the end of this turn, and whether that is scheduled. */
-const due = new Set<Outbox>();
+/** The flushes to run at the end of this turn, and whether that is scheduled. */
+const due = new Set<() => void>();
 let isAwaited = false;
 
 /**
@@ -98,9 +92,9 @@ function secured(secure: Secure): Secure {
     patch(raw, 'send', (send) => (data) => send(data.subarray()));
     const result = await secure(raw, options);
     avoidEndError(result.connection);
-    const outbox = gather(result.connection);
+    const flush = gather(result.connection);
     patch(raw, 'close', (close) => async (closing) => {
-      outbox.flush();
+      flush();
       await close(closing);
     });
     return result;
@@ -118,13 +112,13 @@ function avoidEndError(connection: MessageStream): void {
   patch(decoder, 'lengthDecoder', (decode) => (data) => (data.length === 0 ? 0 : decode(data)));
 }
 
-/** Wraps a connection with an outbox. */
-function gather(connection: MessageStream): Outbox {
+/** Makes a connection collect its writes. Returns a function that sends them now. */
+function gather(connection: MessageStream): () => void {
   const send = connection.send.bind(connection);
   let waiting: Uint8Array[] = [];
   let bytes = 0;
   const flush = (): void => {
-    due.delete(outbox);
+    due.delete(flush);
     const all = waiting;
     waiting = [];
     bytes = 0;
@@ -135,7 +129,6 @@ function gather(connection: MessageStream): Outbox {
       // The connection closed in the meantime, which its owner knows; unsent data is lost.
     }
   };
-  const outbox: Outbox = { flush };
   patch(connection, 'send', () => (data) => {
     // A connection that accepts no more data reports that itself.
     if (connection.status !== 'open') return send(data);
@@ -143,17 +136,17 @@ function gather(connection: MessageStream): Outbox {
     bytes += data.byteLength;
     if (bytes >= batchBytesMax) flush();
     else {
-      due.add(outbox);
+      due.add(flush);
       if (!isAwaited) setImmediate(flushAll);
       isAwaited = true;
     }
     return !connection.writableNeedsDrain;
   });
-  return outbox;
+  return flush;
 }
 
 function flushAll(): void {
   // Reset first, because data that is written during sending belongs to the next turn.
   isAwaited = false;
-  for (const { flush } of [...due]) flush();
+  for (const flush of [...due]) flush();
 }

@@ -25,6 +25,7 @@ import {
   type Unreachable,
   wantedPeerCountMax,
 } from '../limits.ts';
+import { setNewest } from '../set-newest.ts';
 import {
   type AddressBook,
   addressBook,
@@ -277,7 +278,6 @@ function forget({ known }: Dialler, entry: Known): void {
 }
 
 function isConnected({ host }: Dialler, peer: string | null): boolean {
-  if (peer === null) return false;
   const peers = host()?.getPeers() ?? [];
   return peers.some((id) => id.toString() === peer);
 }
@@ -424,14 +424,8 @@ export type RefusedPeers = {
 export function strangers(): RefusedPeers {
   const refused = new Map<string, Wanted>();
   return {
-    add: (peer, address, reason, role) => {
-      refused.delete(peer);
-      refused.set(peer, { id: peer, addresses: [address], reason, role });
-      for (const oldest of refused.keys()) {
-        if (refused.size <= strangerCountMax) break;
-        refused.delete(oldest);
-      }
-    },
+    add: (peer, address, reason, role) =>
+      setNewest(refused, peer, { id: peer, addresses: [address], reason, role }, strangerCountMax),
     remove: (peer) => void refused.delete(peer),
     all: () => [...refused.values()],
   };

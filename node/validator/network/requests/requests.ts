@@ -31,8 +31,6 @@ type Kept = {
   /** The maximum frame size for the current response; 0 between requests. */
   readonly limit: { bytes: number };
   idleSinceMs: number;
-  /** Whether it has delivered a response; only then can a failure be due to its age. */
-  used: boolean;
 };
 
 /** Streams of one protocol to one peer, and the requests that wait for one. */
@@ -130,12 +128,12 @@ async function exchange(
       throw new NetworkError({ code: 'NETWORK_BUSY', peer, waitingMax: waitingCountMax });
     const release = await lane.places.take(signal);
     let kept: Kept | null = takeIdle(lane);
-    const isOld = kept?.used ?? false;
+    // Only the failure of a reused stream can be due to its age.
+    const isOld = kept !== null;
     try {
       kept ??= await openStream(host, peer, name, signal);
       kept.limit.bytes = 1 + bytesMax;
       const response = await converse(kept, peer, body, signal);
-      kept.used = true;
       kept.idleSinceMs = performance.now();
       lane.idle.push(kept);
       return response;
@@ -189,7 +187,7 @@ async function openStream(
     // Otherwise a peer could fill the buffer of every idle stream.
     if (limit.bytes === 0) stream.abort(new Error(`${peer} sent bytes without a request`));
   });
-  return { stream, frames, limit, idleSinceMs: 0, used: false };
+  return { stream, frames, limit, idleSinceMs: 0 };
 }
 
 async function converse(
