@@ -25,6 +25,7 @@ import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
 import { readExpelledKeys } from './expelled-keys.ts';
 import type { GenesisFile } from './genesis.ts';
+import { okFinding } from './health-checks.ts';
 import type { Log } from './log.ts';
 import { readNodeTrust } from './trust-renewal.ts';
 
@@ -137,15 +138,11 @@ export function memberFindings(peers: readonly Peer[]): readonly Finding[] {
     const key = peers.find((peer) => peer.id === id)?.key;
     return key ? `the member ${key.slice(0, 12)}` : id;
   };
-  const fine = {
-    state: 'ok',
-    consequence: 'Members and guests can read all data.',
-    remedy: 'Nothing to do.',
-  } as const;
+  const consequence = 'Members and guests can read all data.';
   const findingsOf = ({ id, role, reason, addresses, servedBy = [] }: Peer): readonly Finding[] => {
     const hosts = servedBy.map(nameOf).join(' and ');
     if (role === 'guest')
-      return [{ ...fine, name: 'guest', cause: `${id} is a guest of ${hosts || 'this node'}.` }];
+      return [okFinding('guest', `${id} is a guest of ${hosts || 'this node'}.`, consequence)];
     if (role === 'refused' && hosts !== '')
       return [
         {
@@ -168,7 +165,7 @@ export function memberFindings(peers: readonly Peer[]): readonly Finding[] {
     ];
   };
   const cause = `The network is closed. Other members: ${count('member')}; guests: ${count('guest')}; refused: ${count('stranger', 'refused')}.`;
-  return [{ ...fine, name: 'members', cause }, ...peers.flatMap(findingsOf)];
+  return [okFinding('members', cause, consequence), ...peers.flatMap(findingsOf)];
 }
 
 /** @param canVote - Whether the network can expel a seat. */
@@ -197,11 +194,5 @@ export function refusalFinding(
   const cause = isMember
     ? `${key} belongs to a member or its owner.`
     : `${key} matches no member: it has left, or the key is mistyped.`;
-  return {
-    name,
-    state: 'ok',
-    cause,
-    consequence: 'It cannot connect to this node.',
-    remedy: 'Nothing to do.',
-  };
+  return okFinding(name, cause, 'It cannot connect to this node.');
 }

@@ -317,21 +317,16 @@ export type Setting = {
   readonly describe: string;
   /** Undefined if the setting has no default. */
   readonly default: unknown;
+  readonly kind: 'text' | 'number' | 'boolean' | 'list';
 };
 
-type Leaf = { readonly setting: Setting; readonly kind: 'text' | 'number' | 'boolean' | 'list' };
-
-const leaves: ReadonlyMap<string, Leaf> = new Map(
-  Object.entries(configSchema.shape).flatMap(([section, { shape }]) =>
-    Object.entries<z.ZodType>(shape).map(([name, schema]) => {
-      const key = `${section}.${name}`;
-      return [key, leafOf(key, schema)] as const;
-    }),
-  ),
-);
-
 /** All settings, in the order of the schema. */
-export const settings: readonly Setting[] = [...leaves.values()].map(({ setting }) => setting);
+export const settings: readonly Setting[] = Object.entries(configSchema.shape).flatMap(
+  ([section, { shape }]) =>
+    Object.entries<z.ZodType>(shape).map(([name, schema]) =>
+      settingOf(`${section}.${name}`, schema),
+    ),
+);
 
 /** Environment variables that are not settings. */
 const otherVariables = [
@@ -351,11 +346,12 @@ export async function settleConfig(sources: ConfigSources): Promise<ResolvedConf
   const tables = await readToml(file);
   if (tables === null && fileGiven)
     throw new OperatorError({ code: 'CONFIG_UNREADABLE', file, reason: 'there is no such file' });
-  const fromFile = knownValues(tables ?? {}, [...leaves.keys(), 'stores'], file);
+  const fromFile = knownValues(tables ?? {}, [...settings.map(({ key }) => key), 'stores'], file);
   const origins = new Map<string, string>();
   const warnings = [...misspelledVariables(environment)];
   const chosen: Record<string, Record<string, unknown>> = {};
-  for (const [key, { setting, kind }] of leaves) {
+  for (const setting of settings) {
+    const { key, kind } = setting;
     const [section, name] = key.split('.') as [string, string];
     const table = (chosen[section] ??= {});
     // An environment file with Windows line endings leaves a carriage return in each value.
@@ -481,7 +477,7 @@ export function tokenFileOf(
   return api.token_file ?? (isReachable || isClosed ? apiToken : null);
 }
 
-function leafOf(key: string, schema: z.ZodType): Leaf {
+function settingOf(key: string, schema: z.ZodType): Setting {
   const wrapped = schema instanceof z.ZodDefault || schema instanceof z.ZodOptional;
   const inner = wrapped ? schema.unwrap() : schema;
   const value = schema instanceof z.ZodDefault ? schema.parse(undefined) : undefined;
@@ -494,11 +490,11 @@ function leafOf(key: string, schema: z.ZodType): Leaf {
           ? 'number'
           : 'text';
   const variable = `ANWANSI_${key.replace('.', '_').toUpperCase()}`;
-  return { setting: { key, variable, describe: schema.description ?? '', default: value }, kind };
+  return { key, variable, describe: schema.description ?? '', default: value, kind };
 }
 
 /** Parses an environment variable. Invalid values are passed on for the schema to reject. */
-function parseVariable(text: string, kind: Leaf['kind']): unknown {
+function parseVariable(text: string, kind: Setting['kind']): unknown {
   switch (kind) {
     case 'list':
       return text

@@ -1,6 +1,7 @@
 /** Connects a node to its fleet, and reports on the fleet through health findings, metrics and status. */
 import { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import type { Finding } from '../../api-schema/schemas.ts';
 import { readBounded } from '../../base/files.ts';
 import type { Executor } from '../../base/interfaces.ts';
@@ -92,12 +93,8 @@ export async function seatLogin({ config: { fleet }, paths }: FleetPlace): Promi
 }
 
 export function certificateFault(text: string): string | null {
-  try {
-    new X509Certificate(text);
-    return null;
-  } catch {
-    return 'expected a certificate in PEM, as in ca.pem of the fleet';
-  }
+  const certificate = tryOrNull(() => new X509Certificate(text));
+  return certificate === null ? 'expected a certificate in PEM, as in ca.pem of the fleet' : null;
 }
 
 /** Requests the fleet's status from the running node, over NATS. @throws OperatorError, FleetError */

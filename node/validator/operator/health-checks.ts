@@ -52,6 +52,10 @@ export async function findingsOf(deps: FindingDeps): Promise<readonly Finding[]>
   ];
 }
 
+export function okFinding(name: string, cause: string, consequence: string): Finding {
+  return { name, state: 'ok', cause, consequence, remedy: 'Nothing to do.' };
+}
+
 /** Why the node stopped; empty while it is running. */
 function stoppedFinding({ node }: FindingDeps): readonly Finding[] {
   const failure = node.failure();
@@ -83,7 +87,7 @@ async function diskFinding({ directory }: FindingDeps): Promise<Finding> {
     };
   if (free < freeBytesLow)
     return { name, state: 'warning', cause, consequence: 'Blobs may not fit any more.', remedy };
-  return { name, state: 'ok', cause, consequence: 'There is room.', remedy: 'Nothing to do.' };
+  return okFinding(name, cause, 'There is room.');
 }
 
 function flushFinding({ directory }: FindingDeps): readonly Finding[] {
@@ -102,27 +106,28 @@ function flushFinding({ directory }: FindingDeps): readonly Finding[] {
   ];
 }
 
+function findingOfWarning(
+  name: string,
+  state: Finding['state'],
+  warning: Reason | null,
+  consequence: string,
+): readonly Finding[] {
+  if (warning === null) return [];
+  return [{ name, state, cause: warning.meaning, consequence, remedy: warning.remedy }];
+}
+
 /** The warnings of the node's status, each with its consequence. */
 function warningFindings({ node }: FindingDeps): readonly Finding[] {
-  const finding = (
-    name: string,
-    state: Finding['state'],
-    warning: Reason | null,
-    consequence: string,
-  ) =>
-    warning === null
-      ? []
-      : [{ name, state, cause: warning.meaning, consequence, remedy: warning.remedy }];
   const ofDamage =
     'Damaged data is never used. Requests that need it can fail until it is repaired.';
   const ofHalt = 'No block becomes final, so no restore can end.';
   const ofRestore = 'Its own seat counts as missing until then.';
   const ofKey = 'Two processes with one key could sign two different votes, which is slashed.';
   return [
-    ...finding('damage', 'warning', damageWarning(node), ofDamage),
-    ...finding('halt', 'failed', haltWarning(node), ofHalt),
-    ...finding('restore', 'warning', restoreWarning(node), ofRestore),
-    ...finding('key', 'warning', keyWarning(node, Date.now()), ofKey),
+    ...findingOfWarning('damage', 'warning', damageWarning(node), ofDamage),
+    ...findingOfWarning('halt', 'failed', haltWarning(node), ofHalt),
+    ...findingOfWarning('restore', 'warning', restoreWarning(node), ofRestore),
+    ...findingOfWarning('key', 'warning', keyWarning(node, Date.now()), ofKey),
   ];
 }
 
@@ -132,12 +137,8 @@ function rulesFinding({ node }: FindingDeps): readonly Finding[] {
   if (view === undefined || view.ready.length === 0) return [];
   const name = 'rules';
   const warning = rulesWarning(node);
-  if (warning !== null) {
-    const consequence = 'When the rules change, this node stops.';
-    return [
-      { name, state: 'warning', cause: warning.meaning, consequence, remedy: warning.remedy },
-    ];
-  }
+  if (warning !== null)
+    return findingOfWarning(name, 'warning', warning, 'When the rules change, this node stops.');
   const { version } = view.ready[0]!;
   const isAwaited = node.seat !== null && view.own !== version && isReleasedVersion(version);
   return [
@@ -172,13 +173,11 @@ function clockFinding({ node }: FindingDeps): Finding {
   const { aheadMs, text } = clockOf(node, now);
   const name = 'clock';
   if (text === null)
-    return {
+    return okFinding(
       name,
-      state: 'ok',
-      cause: 'This clock is not behind the chain’s time, and no seat’s clock is known to differ.',
-      consequence: 'Blocks are voted on as they come.',
-      remedy: 'Nothing to do.',
-    };
+      'This clock is not behind the chain’s time, and no seat’s clock is known to differ.',
+      'Blocks are voted on as they come.',
+    );
   const cause = `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
   if (aheadMs === 0)
     return {
@@ -230,13 +229,7 @@ function peersFinding({ node, peers }: FindingDeps): Finding {
       remedy:
         'Name further peers with --peer, or open this node’s own port to others. A guest must ask more members to list it in network.guests.',
     };
-  return {
-    name,
-    state: 'ok',
-    cause,
-    consequence: 'The node receives messages.',
-    remedy: 'Nothing to do.',
-  };
+  return okFinding(name, cause, 'The node receives messages.');
 }
 
 function quorumFinding({ node }: FindingDeps): Finding {

@@ -5,6 +5,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { concatBytes, hex, utf8 } from '../../../protocol/bytes.ts';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { nativeSha256 } from '../../base/crypto.ts';
 import { tryLockFile } from '../../base/file-lock.ts';
 import { makeFolder } from '../../base/files.ts';
@@ -125,16 +126,12 @@ function holderOf(path: string): Promise<Holder> {
 }
 
 function readHolder(text: string): Holder {
-  try {
-    const { processId, directory } = JSON.parse(text);
-    const printable = typeof directory === 'string' && !/\p{C}/u.test(directory);
-    return {
-      processId: Number.isSafeInteger(processId) ? processId : null,
-      directory: printable ? directory : null,
-    };
-  } catch {
-    return { processId: null, directory: null };
-  }
+  const { processId, directory } = tryOrNull(() => JSON.parse(text)) ?? {};
+  const printable = typeof directory === 'string' && !/\p{C}/u.test(directory);
+  return {
+    processId: Number.isSafeInteger(processId) ? processId : null,
+    directory: printable ? directory : null,
+  };
 }
 
 async function lockByFolder(name: Uint8Array): Promise<Hold> {

@@ -38,16 +38,14 @@ async function shortText(
     if (bytes.length > readBytesMax) tooLong();
   }
   const marked = { fffe: 'utf-16le', feff: 'utf-16be' }[hex(bytes.subarray(0, 2)) as string];
-  let text: string;
-  try {
-    // In UTF-8, a leading U+FEFF is kept, so that `read` returns exactly what `write` was given.
-    text = new TextDecoder(marked ?? charset, { fatal: true, ignoreBOM: !marked }).decode(bytes);
-  } catch {
+  // In UTF-8, a leading U+FEFF is kept, so that `read` returns exactly what `write` was given.
+  const options = { fatal: true, ignoreBOM: !marked };
+  const text = tryOrNull(() => new TextDecoder(marked ?? charset, options).decode(bytes));
+  if (text === null)
     throw new MachineError(
       'ADAPTER_FAILED',
       `the answer cannot be read as text in ${marked ?? charset}`,
     );
-  }
   return utf8(text).length > textBytesMax ? tooLong() : text;
 }
 

@@ -33,7 +33,8 @@ const apiServer: ServerStart = async (parts) => {
     const { motions, admissions } = epochOf(node);
     return motions !== undefined && admissions !== undefined;
   };
-  const peers = (): readonly Peer[] => peersOf(network);
+  const peers = (): readonly Peer[] =>
+    network.known().map((peer) => ({ ...peer, id: peer.id ?? '', addresses: [...peer.addresses] }));
   // Rate-limited, so that refused requests cannot fill the log.
   const logEvent = boundedLog((event) => logAnswer(log, event));
   const disk = {
@@ -132,12 +133,6 @@ const metricsServer: ServerStart = async (parts) => {
 };
 
 export const servers: readonly ServerStart[] = [apiServer, metricsServer];
-
-function peersOf(network: ServerDeps['network']): readonly Peer[] {
-  return network
-    .known()
-    .map((peer) => ({ ...peer, id: peer.id ?? '', addresses: [...peer.addresses] }));
-}
 
 /** Logs refusals and unexpected errors; successes and 404s, which polling causes, only at debug level. */
 function logAnswer(log: Log, event: ApiEvent): void {

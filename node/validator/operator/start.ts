@@ -16,16 +16,6 @@
  *
  * Everything is closed in reverse order, each part within a time limit. The same happens if a later
  * part fails to start.
- *
- * - `run.ts` restarts the node to install a snapshot, or when `restore.ts` finds it safe to sign again.
- *   `new-network.ts` ends that wait in a network that has yet to start, and `resume.ts` in one that
- *   has halted.
- * - `log.ts` writes the log. `health-checks.ts` has the checks that a node runs on itself, and
- *   `host-checks.ts` those of its computer.
- * - `rules-readiness.ts` notifies the node when its operator is ready for new rules.
- * - `dev-network.ts` runs a development network: in this process, or with one process per seat.
- * - `closed-network.ts` sets up the gate of a network whose genesis has the mark of `closed-mark.ts`.
- * - `keys.ts` creates and reads secret keys, and protects them from other users.
  */
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
