@@ -1,6 +1,6 @@
 /** Detects outdated builds, by a stamp with the hashes of the module and its sources. */
 
-import { createHash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readFile, rename, rm, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -13,7 +13,7 @@ import type { ImportHashes } from './javascript/imports.ts';
 import { runtimeHash } from './javascript/runtime-files.ts';
 import { isJavaScript } from './languages/languages.ts';
 import type { Project } from './project.ts';
-import { projectFile } from './project-folder.ts';
+import { isFile, projectFile } from './project-folder.ts';
 import { sourceFiles } from './source-files.ts';
 
 /** Hashes of a module, its sources, their other imports and its runtime, in hexadecimal. */
@@ -53,7 +53,7 @@ export async function stampText(
   bytes: Uint8Array,
   hashes: SourceHashes,
 ): Promise<string> {
-  const module = sha256(bytes);
+  const module = hash('sha256', bytes);
   const last = await readStamp(project);
   const contentOf = ({ sources, imports = {} }: SourceHashes): string =>
     [sources, ...Object.values(imports)].join();
@@ -69,10 +69,6 @@ export async function earlierModules(project: Project): Promise<readonly string[
   return (await readStamp(project))?.earlier;
 }
 
-function sha256(bytes: Uint8Array): string {
-  return createHash('sha256').update(bytes).digest('hex');
-}
-
 export async function sourceHashes(project: Project): Promise<SourceHashes> {
   const sources = await sourcesHash(project);
   if (!isJavaScript(project.recipe.language)) return { sources };
@@ -83,16 +79,16 @@ export async function sourceHashes(project: Project): Promise<SourceHashes> {
 
 /** A hash of program.json and the files in source/. */
 async function sourcesHash(project: Project): Promise<string> {
-  const hash = createHash('sha256');
+  const hasher = createHash('sha256');
   for (const { name, path, isFile, bytes } of await sourceFiles(
     project.folder,
     project.recipe.sources[0],
   )) {
     // For anything that is not a file, such as a broken link, only the name is hashed.
-    hash.update(`${name}\0${isFile ? bytes : 'none'}\0`);
-    if (isFile) for await (const chunk of createReadStream(path)) hash.update(chunk as Uint8Array);
+    hasher.update(`${name}\0${isFile ? bytes : 'none'}\0`);
+    if (isFile) for await (const chunk of createReadStream(path)) hasher.update(chunk);
   }
-  return hash.digest('hex');
+  return hasher.digest('hex');
 }
 
 /** Why a module is outdated; null if it is up to date, as far as that can be determined. */
@@ -101,7 +97,7 @@ async function staleness(project: Project): Promise<string | null> {
   if (isJavaScript(project.recipe.language) && releaseOf(module) !== release)
     return `it was built by release ${builtBy(module)}, and this is ${release}`;
   const stamp = await readStamp(project);
-  if (stamp !== undefined && stamp.module === sha256(module)) {
+  if (stamp !== undefined && stamp.module === hash('sha256', module)) {
     if (stamp.sources !== (await sourcesHash(project)))
       return `${basename(project.recipe.sources[0])}/ or ${projectFile} was changed since it was built`;
     if (stamp.runtime !== undefined && stamp.runtime !== runtimeHash())
@@ -128,8 +124,7 @@ async function importStaleness(project: Project, stamped?: ImportHashes): Promis
 /** The module of a project if it exists and is up to date. @throws AuthoringError */
 export async function builtModule(project: Project): Promise<string> {
   const { target: file, folder } = project;
-  if ((await stat(file).catch(() => null))?.isFile() !== true)
-    throw new AuthoringError({ code: 'PROGRAM_NOT_BUILT', file, folder });
+  if (!(await isFile(file))) throw new AuthoringError({ code: 'PROGRAM_NOT_BUILT', file, folder });
   const reason = await staleness(project);
   if (reason !== null) throw new AuthoringError({ code: 'PROGRAM_STALE', file, folder, reason });
   return file;

@@ -47,13 +47,8 @@ export async function testMachine(
   sandboxed: SandboxedProgram,
   { name, inputPath, expected }: Case,
 ): Promise<TestedCase> {
-  const failed = (fault: string): TestedCase => ({
-    name,
-    state: 'failed',
-    fault,
-    tried: [],
-    differing: null,
-  });
+  const passed = { name, state: 'passed', fault: null, tried: [], differing: null } as const;
+  const failed = (fault: string): TestedCase => ({ ...passed, state: 'failed', fault });
   if (inputPath === null || expected === null)
     return failed(`a machine test needs both tests/${name}.input and tests/${name}.expected`);
   const lines = linesOf(await readFile(inputPath));
@@ -81,7 +76,7 @@ export async function testMachine(
   }
   const wanted = wantedLines.join('\n');
   const found = answers.join('\n');
-  if (wanted === found) return { ...failed(''), state: 'passed', fault: null };
+  if (wanted === found) return passed;
   const differing = { expected: utf8(wanted), found: utf8(found) };
   return { ...failed(differenceText(differing.expected, differing.found)), differing };
 }

@@ -183,8 +183,8 @@ export async function checkTable(
   const alone = apart(runs);
   const mixed = shuffledTwice(seed);
   const groupings: Readonly<Record<string, TestVariation>> = {
-    'with a call for each message': { wrap: (work) => regrouped(work, alone, onFuel) },
-    'with shuffled keys, after other messages': { wrap: (work) => regrouped(work, mixed, onFuel) },
+    'with a call for each message': (work) => regrouped(work, alone, onFuel),
+    'with shuffled keys, after other messages': (work) => regrouped(work, mixed, onFuel),
   };
   const hasSteps = batches.some((batch) => !batch.isEdit && !isTransaction(batch));
   const variations = hasSteps || !batches.some(isTransaction) ? groupings : {};

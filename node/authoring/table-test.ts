@@ -70,10 +70,8 @@ export type TestedBatch = {
   readonly rows: () => Promise<readonly string[]>;
 };
 
-/** Other ways to run the same transitions. */
-export type TestVariation = {
-  readonly wrap?: <T>(work: TableWork<T>) => TableWork<T>;
-};
+/** Another way to run the same transitions. */
+export type TestVariation = <T>(work: TableWork<T>) => TableWork<T>;
 
 function* allRows(root: Uint8Array, hidesMarkers: boolean): TableWork<readonly string[]> {
   return (yield* trieLines(root))
@@ -91,7 +89,7 @@ async function runBulkBatch(
   host: TestHost,
   root: Uint8Array,
   { messages, isEdit, each, writer, timeMs }: TestBatch,
-  { wrap = (work) => work }: TestVariation,
+  variation: TestVariation,
 ): Promise<BatchEnd> {
   const { blobs, tries } = host;
   const bytes = bytesOfLines(messages.map(({ text }) => text));
@@ -99,7 +97,7 @@ async function runBulkBatch(
   const terms = { isEdit, each, writer, timeMs, fuel: messageFuelMax, rounds: roundCountMax };
   const work = runTransition({ ...terms, table: zeroAddress, root, batch });
   let trap: string | undefined;
-  const result = await driveTable(wrap(work), {
+  const result = await driveTable(variation(work), {
     ...host,
     onCall: (outcome) => {
       if (outcome.kind === 'failed') trap ??= outcome.reason;
@@ -157,7 +155,7 @@ async function runTransaction(
 export async function runBatches(
   sandbox: TableSandbox,
   batches: readonly TestBatch[],
-  variation: TestVariation = {},
+  variation: TestVariation = (work) => work,
 ): Promise<readonly TestedBatch[]> {
   const host = { blobs: new TableBlobs(), tries: new LocalTries(), sandbox };
   const emptyTrie = new TrieView(batches[0]?.separator ?? null, null);

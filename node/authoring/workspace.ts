@@ -21,7 +21,7 @@ import { checkParameters } from '../program/input.ts';
 import { refuseTableProgram } from '../program/kind.ts';
 import { expectedFuel, type JobItems, type Measured, measureJob } from '../program/measure.ts';
 import { takesFiles } from '../program/output.ts';
-import type { Program, SandboxedProgram } from '../program/program.ts';
+import type { SandboxedProgram } from '../program/program.ts';
 import { itemParts } from '../program/smaller-cut.ts';
 import { createExecutor } from '../sandbox/executor/pool.ts';
 import { loadProgram } from './load-program.ts';
@@ -38,19 +38,11 @@ type Place = {
  * @throws ClientError as `anwansi run` does, ExecutorError
  */
 export async function sandboxProgram(
-  place: Place,
+  { signal, resolvePath, onExit }: Place,
   programName: string,
   parameters: string,
 ): Promise<SandboxedProgram> {
-  const program = await loadProgram(programName, place.resolvePath, { signal: place.signal });
-  return sandboxLoaded(place, program, parameters);
-}
-
-export async function sandboxLoaded(
-  { signal, onExit }: Place,
-  program: Program,
-  parameters: string,
-): Promise<SandboxedProgram> {
+  const program = await loadProgram(programName, resolvePath, { signal });
   const checked = checkParameters(parameters);
   const scratch = temporaryFolder('program');
   onExit(() => removeTemporaryFolder(scratch));

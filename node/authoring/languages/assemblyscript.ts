@@ -1,9 +1,11 @@
 /** Compiles programs from AssemblyScript, and lets editors find it. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, extname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { tryOrNull } from '../../../protocol/errors.ts';
 import { AuthoringError } from '../../program/error.ts';
 import { type Compiler, runTool, sourceless } from './compiler.ts';
 
@@ -34,8 +36,7 @@ export const assemblyScript: Compiler = {
     const args = [...(isTyped ? [typedCompiler, folder] : [compiler]), entry, ...options];
     // The compiler resolves the source from the working directory and does not write its path to the
     // module.
-    const rest = signal === undefined ? {} : { signal };
-    await runTool('the AssemblyScript compiler', process.execPath, args, { cwd: source, ...rest });
+    await runTool('the AssemblyScript compiler', process.execPath, args, { cwd: source, signal });
   },
   prepare: showEditor,
 };
@@ -49,21 +50,22 @@ export function findAssemblyScript(source: string): {
   readonly folder: string;
   readonly version: string;
 } {
-  for (const place of [join(source, 'any.js'), import.meta.url])
-    try {
-      const found = createRequire(place).resolve('assemblyscript/package.json');
-      const { version } = JSON.parse(readFileSync(found, 'utf8')) as { readonly version: string };
-      const folder = dirname(found);
-      return { compiler: join(folder, 'bin/asc.js'), folder, version };
-    } catch {
-      // Try the next place.
-    }
-  throw new AuthoringError({
-    code: 'PROGRAM_TOOL_MISSING',
-    tool: 'the AssemblyScript compiler',
-    remedy: 'run npm install assemblyscript in the folder of the program or above it',
-  });
+  const manifest = 'assemblyscript/package.json';
+  const found =
+    resolveFrom(join(source, 'any.js'), manifest) ?? resolveFrom(import.meta.url, manifest);
+  if (found === null)
+    throw new AuthoringError({
+      code: 'PROGRAM_TOOL_MISSING',
+      tool: 'the AssemblyScript compiler',
+      remedy: 'run npm install assemblyscript in the folder of the program or above it',
+    });
+  const { version } = JSON.parse(readFileSync(found, 'utf8')) as { readonly version: string };
+  const folder = dirname(found);
+  return { compiler: join(folder, 'bin/asc.js'), folder, version };
 }
+
+const resolveFrom = (importer: string, name: string): string | null =>
+  tryOrNull(() => createRequire(importer).resolve(name));
 
 /** Whether a program in this folder could be built without installing anything. */
 export function hasAssemblyScript(folder: string): boolean {
@@ -76,14 +78,8 @@ export function hasAssemblyScript(folder: string): boolean {
  */
 export function editorSettings(folder: string): string | null {
   const settings = 'assemblyscript/std/assembly.json';
-  for (const place of [join(folder, 'any.js'), import.meta.url])
-    try {
-      const found = createRequire(place).resolve(settings);
-      return place === import.meta.url ? found : settings;
-    } catch {
-      // Try the next place.
-    }
-  return null;
+  const isInstalled = resolveFrom(join(folder, 'any.js'), settings) !== null;
+  return isInstalled ? settings : resolveFrom(import.meta.url, settings);
 }
 
 /** Lets editors find AssemblyScript even if there is no node_modules above the folder. */

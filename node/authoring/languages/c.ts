@@ -1,10 +1,18 @@
 /** Compiles C programs with the locally installed clang and linker. */
 import { realpathSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { tryOrNull } from '../../../protocol/errors.ts';
 import { AuthoringError } from '../../program/error.ts';
-import { type Compiler, isExecutable, runTool, sourceless, versionOf } from './compiler.ts';
+import {
+  type Compiler,
+  findExecutables,
+  isExecutable,
+  runTool,
+  sourceless,
+  systemFolder,
+  versionOf,
+} from './compiler.ts';
 
 // Only system directories: clang runs any `wasm-opt` that it finds, which changes the output.
 const systemPath = '/usr/bin:/bin';
@@ -33,30 +41,18 @@ export const cLanguage: Compiler = {
     if (!near.includes(dirname(linker))) flags.push(`-fuse-ld=${linker}`);
     const env = { PATH: systemPath };
     tell?.(`compiled by ${clang}${await versionOf(clang)}, linked by ${linker}`);
-    const rest = signal === undefined ? {} : { signal };
-    await runTool('clang', clang, [...flags, ...files, '-o', target], {
-      cwd,
-      env,
-      ...rest,
-    });
+    await runTool('clang', clang, [...flags, ...files, '-o', target], { cwd, env, signal });
   },
 };
 
 /** The full paths of the tools for C. */
 export type ToolsOfC = { readonly clang: string; readonly linker: string };
 
-/** Searched last; the example programs only use tools from here. */
-export const systemFolder = '/usr/bin';
-
 /** The tools for C, and their Debian packages. */
 const needs = {
   clang: { tool: 'clang', is: 'the C compiler', from: 'clang' },
   linker: { tool: 'wasm-ld', is: 'the linker for clang', from: 'lld' },
 } as const;
-
-function firstProgram(paths: readonly string[]): string | null {
-  return paths.find((path) => isAbsolute(path) && isExecutable(path)) ?? null;
-}
 
 /**
  * Finds clang and its linker. clang: from `CC` if that names a clang (a path or a name), from
@@ -69,18 +65,15 @@ export function findToolsOfC(
   folder: string = systemFolder,
 ): ToolsOfC {
   const { CC = '', PATH = '' } = environment;
-  // A relative entry would depend on the current directory.
-  const folders = [...PATH.split(delimiter).filter((one) => isAbsolute(one)), folder];
-  const named = (name: string): string[] => folders.map((one) => join(one, name));
+
   // Other C compilers do not support WebAssembly.
   const isNamed = /^clang(-\d+)?$/.test(basename(CC));
-  const wanted = isNamed ? (basename(CC) === CC ? named(CC) : [CC]) : named(needs.clang.tool);
-  const clang = firstProgram(wanted);
+  const [clang = null] = findExecutables(isNamed ? CC : needs.clang.tool, PATH, folder);
   const beside = clang === null ? [] : [dirname(realpathSync(clang)), dirname(clang)];
-  const linker = firstProgram([
-    ...beside.map((one) => join(one, needs.linker.tool)),
-    ...named(needs.linker.tool),
-  ]);
+  const [linker = null] = [
+    ...beside.map((one) => join(one, needs.linker.tool)).filter(isExecutable),
+    ...findExecutables(needs.linker.tool, PATH, folder),
+  ];
   if (clang !== null && linker !== null) return { clang, linker };
   const missing: { readonly path: string; readonly is: string; readonly from: string }[] = [];
   if (clang === null)

@@ -1,7 +1,7 @@
 /** What all program languages share: source descriptions, build options, and running a tool. */
-import { execFile } from 'node:child_process';
+import { type ExecFileOptions, execFile } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { InputForm } from '../../../protocol/input/form.ts';
 import { AuthoringError } from '../../program/error.ts';
@@ -64,7 +64,7 @@ export async function runTool(
   compiler: string,
   command: string,
   args: readonly string[],
-  options: { readonly cwd: string; readonly env?: Record<string, string>; signal?: AbortSignal },
+  options: Pick<ExecFileOptions, 'cwd' | 'env' | 'signal'>,
 ): Promise<void> {
   try {
     await run(command, [...args], { ...options, timeout: toolMsMax });
@@ -86,6 +86,17 @@ export async function versionOf(
   const asked = run(command, ['--version'], { env, timeout: versionMsMax });
   const line = (await asked.catch(() => ({ stdout: '' }))).stdout.split('\n')[0]!.trim();
   return line === '' ? '' : ` (${line})`;
+}
+
+/** Searched last; the example programs only use tools from here. */
+export const systemFolder = '/usr/bin';
+
+/** The executables that `name` can mean: that path, or the files of that name in `PATH` and then in the folder. */
+export function findExecutables(name: string, PATH: string, folder: string): string[] {
+  const folders = [...PATH.split(delimiter), folder];
+  const paths = basename(name) === name ? folders.map((one) => join(one, name)) : [name];
+  // A relative entry would depend on the current directory.
+  return paths.filter((path) => isAbsolute(path) && isExecutable(path));
 }
 
 export function isExecutable(path: string): boolean {

@@ -2,16 +2,21 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { AuthoringError } from '../../program/error.ts';
-import { type Compiler, isExecutable, runTool, sourceless, versionOf } from './compiler.ts';
+import {
+  type Compiler,
+  findExecutables,
+  runTool,
+  sourceless,
+  systemFolder,
+  versionOf,
+} from './compiler.ts';
 
 const run = promisify(execFile);
 
 const target = 'wasm32-unknown-unknown';
-/** Searched last, as for C. */
-const systemFolder = '/usr/bin';
 /** Timeout for rustc to print its folders, in milliseconds. */
 const printMsMax = 60_000;
 
@@ -31,9 +36,8 @@ export const rust: Compiler = {
     options.push(...[...link, '--demangle'].map((option) => `-Clink-arg=${option}`));
     // Messages name the project's and the library's files, but not their location on disk.
     options.push(`--remap-path-prefix=${cwd}/=`, `--remap-path-prefix=${root}=/rust`);
-    const rest = signal === undefined ? {} : { signal };
     try {
-      await runTool('rustc', rustc, [...options, entry, '-o', file], { cwd, env, ...rest });
+      await runTool('rustc', rustc, [...options, entry, '-o', file], { cwd, env, signal });
     } catch (error) {
       const detail = error instanceof AuthoringError ? error.detail : null;
       if (detail?.code === 'PROGRAM_BUILD_FAILED' && /linker `\S+` not found/.test(detail.said))
@@ -71,10 +75,7 @@ export async function findRust(
 ): Promise<RustTools> {
   const { RUSTC = '', PATH = '' } = environment;
   const name = RUSTC === '' ? 'rustc' : RUSTC;
-  // A relative entry would depend on the current directory.
-  const folders = [...PATH.split(delimiter).filter((one) => isAbsolute(one)), folder];
-  const wanted = basename(name) === name ? folders.map((one) => join(one, name)) : [name];
-  const found = wanted.filter((path) => isAbsolute(path) && isExecutable(path));
+  const found = findExecutables(name, PATH, folder);
   for (const rustc of new Set(found)) {
     const root = await rootWithTarget(rustc, environmentOf(rustc, environment), cwd);
     if (root !== null) return { rustc, root };
