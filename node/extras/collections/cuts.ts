@@ -170,6 +170,9 @@ async function openCut(
   });
 }
 
+export const entriesIn = (cuts: readonly CollectionCut[]): NamedEntry[] =>
+  cuts.flatMap(({ entries }) => entries);
+
 /** The entries that this peer holds now and that are in none of the given cuts. */
 export async function entriesSince(
   { replicator }: Collection,

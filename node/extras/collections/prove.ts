@@ -9,7 +9,6 @@ import {
   inputLines,
   valuesAfter,
 } from '../../../protocol/collections/cut.ts';
-import type { NamedEntry } from '../../../protocol/collections/entry.ts';
 import { CollectionError } from '../../../protocol/collections/error.ts';
 import { keepDraft } from '../../../protocol/collections/verbs.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
@@ -42,7 +41,7 @@ import { threadExecutor } from '../../sandbox/executor/thread.ts';
 import { namingBytes } from './algebra-names.ts';
 import { claimedBlob, putBlob } from './blobs.ts';
 import type { Collection } from './collection.ts';
-import { entriesSince, makeCut, readCuts, type Sequencer } from './cuts.ts';
+import { entriesIn, entriesSince, makeCut, readCuts, type Sequencer } from './cuts.ts';
 
 export { type CutInputOptions, cutInput, type NamedCut } from './cut-input.ts';
 export { machineOrder } from './machine-order.ts';
@@ -82,8 +81,6 @@ export type ProvedOptions = Pick<RunOptions, 'executor' | 'signal'> & {
 };
 
 const resultKey = (cut: number): string => `$result/${cut}`;
-const entriesOf = (cuts: readonly CollectionCut[]): NamedEntry[] =>
-  cuts.flatMap(({ entries }) => entries);
 
 function paramsOf({ program, params }: Computation): string {
   if (params !== undefined) return typeof params === 'string' ? params : JSON.stringify(params);
@@ -127,7 +124,7 @@ export async function prove(
   const params = paramsOf(request);
   const trust = trustOf(options.trust) ?? parseTrust(await node.trust());
   const cuts = await makeCut(collection, sequencer);
-  const values = valuesAfter(collection.algebra, entriesOf(cuts));
+  const values = valuesAfter(collection.algebra, entriesIn(cuts));
   if (values.length === 0) throw notProved(`${collection.definition.name} has no values`);
   const input = (async function* () {
     yield* linesFor(program, values);
@@ -200,7 +197,7 @@ async function audited(
   const { job, work, assurance } = audit;
   if (work === null || assurance === null || job?.input.kind !== 'list') return null;
   try {
-    const values = valuesAfter(collection.algebra, entriesOf(cuts.slice(0, cut)));
+    const values = valuesAfter(collection.algebra, entriesIn(cuts.slice(0, cut)));
     const { items, parameters } = itemsOf(carried, params, values);
     const root = cidDigest(listBlob(items.map(blobCid)).cid);
     const isSame = job.input.items === items.length && sameBytes(job.input.root, root);
@@ -213,7 +210,7 @@ async function audited(
   const fold = await foldWork(audit, { executor, files: executor.files, signal });
   const { result } = concludeAudit(audit, { fold });
   if (result === null) return null;
-  const later = entriesOf(cuts.slice(cut)).concat(await entriesSince(collection, cuts));
+  const later = entriesIn(cuts.slice(cut)).concat(await entriesSince(collection, cuts));
   const since = [...new Set(later.map(({ key }) => key))].sort();
   return {
     program,

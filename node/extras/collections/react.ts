@@ -10,7 +10,7 @@ import {
   react,
 } from '../../../protocol/collections/rules.ts';
 import type { Collection } from './collection.ts';
-import { entriesSince, readCuts, type Sequencer } from './cuts.ts';
+import { entriesIn, entriesSince, readCuts, type Sequencer } from './cuts.ts';
 import { randomBytes } from './store.ts';
 
 export {
@@ -65,25 +65,16 @@ export function reactor(
     emit: (kind, body = null) => collection.put(hex(randomBytes(12)), [kind, body]),
     guess: async () => {
       const cuts = await readCuts(collection, sequencer);
-      const entries = cuts
-        .flatMap((cut) => cut.entries)
-        .concat(await entriesSince(collection, cuts));
+      const entries = entriesIn(cuts).concat(await entriesSince(collection, cuts));
       return { ...react(all, entries), final: false };
     },
     settled: async () => {
       const cuts = await readCuts(collection, sequencer);
-      return {
-        ...react(
-          all,
-          cuts.flatMap((cut) => cut.entries),
-        ),
-        final: true,
-        cut: cuts.length,
-      };
+      return { ...react(all, entriesIn(cuts)), final: true, cut: cuts.length };
     },
     certain: async () => {
       const cuts = await readCuts(collection, sequencer);
-      const ordered = cuts.flatMap((cut) => cut.entries);
+      const ordered = entriesIn(cuts);
       const { given } = react(all, ordered);
       const { monotone } = react(all, ordered.concat(await entriesSince(collection, cuts)));
       const names = new Set(given.map(({ name }) => name));

@@ -9,7 +9,8 @@ import {
 } from '../../../protocol/collections/charter.ts';
 import { sweepEntries } from '../../../protocol/collections/collection.ts';
 import { keyOfAuthor, type NamedEntry } from '../../../protocol/collections/entry.ts';
-import type { CollectionError } from '../../../protocol/collections/error.ts';
+import { CollectionError } from '../../../protocol/collections/error.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { piecesNamed } from './blobs.ts';
 import type { Replicator } from './replicator.ts';
 import { perform } from './store.ts';
@@ -104,9 +105,7 @@ async function keepNamedBlobs(replicator: Replicator): Promise<void> {
         const { key, value: piece } = copies[0]!;
         await replicator
           .write({ key, verb: 'add', value: () => piece })
-          .catch((error: CollectionError) => {
-            if (!['COLLECTION_NOT_WRITER', 'COLLECTION_FULL'].includes(error.code)) throw error;
-          });
+          .catch(nullIfError(CollectionError, 'COLLECTION_NOT_WRITER', 'COLLECTION_FULL'));
       }
   }
 }

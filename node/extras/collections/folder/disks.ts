@@ -39,7 +39,7 @@ export async function compareDisks(options: DiskQuestion): Promise<FolderDisks> 
   const { root, stateFile, listing, synced, accept } = options;
   const file = stateFile.replace(/json$/, 'disks');
   const before = await readFile(file, 'utf8').catch(() => '');
-  const known = parseDisks(before);
+  const known = tryOrNull(() => new Map<string, string>(JSON.parse(before)));
   const noted = known ?? (await uncovered(options));
   const present = new Map<string, string>();
   for (const mount of listing.mounts) present.set(mount, await diskId(join(root, mount)));
@@ -84,10 +84,6 @@ export function blockingMount({ blocked }: FolderDisks, path: string): string | 
   return [...blocked.keys()].find(
     (mount) => path.startsWith(mount) || mount.startsWith(`${path}/`),
   );
-}
-
-function parseDisks(text: string): Map<string, string> | null {
-  return tryOrNull(() => new Map(JSON.parse(text)));
 }
 
 /**

@@ -17,7 +17,7 @@ import {
 import { dirname, join, relative } from 'node:path';
 import { CollectionError } from '../../../../protocol/collections/error.ts';
 import { flushFolder, makeFolder } from '../../../base/folders.ts';
-import { nullIfMissing, systemCode, systemReason } from '../../../base/system-error.ts';
+import { nullIfMissing, systemReason } from '../../../base/system-error.ts';
 
 /** The subfolder that holds the sync state and temporary files (drafts). */
 export const ownFolder = '.anwansi';
@@ -136,8 +136,7 @@ export async function lookAt(root: string, path: string): Promise<FileLook | nul
   const modes: number[] = [];
   for (let depth = 1; ; depth++) {
     const found = await lstat(join(root, ...names.slice(0, depth)), { bigint: true }).catch(
-      (error: unknown) =>
-        ['ENOENT', 'ENOTDIR'].includes(systemCode(error)) ? null : Promise.reject(error),
+      nullIfMissing,
     );
     if (found === null) return null;
     if (!found.isFile() && !found.isDirectory())

@@ -218,16 +218,10 @@ async function syncWhole(
     if (byMount.has(mount)) noteFailure(start, mount, skipped(reason));
 
   const run = { ...start, ...listing, listed: Map.groupBy(listing.files, folded) };
-  const reachable = byMount.get(undefined) ?? [];
+  const byStored = Map.groupBy(byMount.get(undefined) ?? [], ([path]) => stored.has(path));
   // Removals come first, because a file may replace a folder.
-  await syncAll(
-    run,
-    reachable.filter(([path]) => !stored.has(path)),
-  );
-  await syncAll(
-    run,
-    reachable.filter(([path]) => stored.has(path)),
-  );
+  await syncAll(run, byStored.get(false) ?? []);
+  await syncAll(run, byStored.get(true) ?? []);
   const copies = events.flatMap(({ kind, detail }) => (kind === 'conflict' ? [detail!] : []));
   await syncAll(
     run,
