@@ -98,7 +98,8 @@ export async function runAttest(values: AttestValues, context: Context): Promise
     data: dataId,
     ...since,
     rows: count,
-    ...verifyArguments(made),
+    result: `(${Object.values(result)})`,
+    signatures,
     ...files,
   };
   output.result({ result, signatures, ...since, ...files }, lines(shown));
@@ -112,10 +113,6 @@ function lines(fields: object): string {
       Array.isArray(value) ? `[${value}]` : `${value}`,
     ]),
   );
-}
-
-function verifyArguments({ result, signatures }: Attestation): object {
-  return { result: `(${Object.values(result)})`, signatures };
 }
 
 async function printSigners(

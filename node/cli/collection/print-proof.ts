@@ -73,17 +73,9 @@ export async function provedSummary(
   if (trust === null)
     return { document: { cuts, proved: null }, lines: [...lines, needsTrustLine] };
   const names = values.program.length > 0 ? values.program : await exampleNames();
-  const programs = await Promise.all(
-    names.map(
-      async (name) =>
-        (
-          await loadProgram(
-            values.program.length > 0 ? name : bundledProgram(name),
-            context.resolvePath,
-          )
-        ).bytes,
-    ),
-  );
+  const files = values.program.length > 0 ? names : names.map(bundledProgram);
+  const loaded = await Promise.all(files.map((file) => loadProgram(file, context.resolvePath)));
+  const programs = loaded.map(({ bytes }) => bytes);
   const parts = { executor: await sandboxFor(context), signal: context.signal };
   const results = await provedResults(collection, { trust, programs, sequencer, ...parts });
   const nameOf = (program: Uint8Array): string => names[programs.indexOf(program)]!;

@@ -1,5 +1,7 @@
 /** The last step of `collection demo`: the programs/machines/sensors machine gets a cut's mean and pays the sensors. */
+
 import { hex, unhex } from '../../../protocol/bytes.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { buildExample } from '../../authoring/load-program.ts';
@@ -49,13 +51,8 @@ export async function paySensors(
   await name(0);
   const { cut, mean, count, paid } = Object(await name(1));
   output.note('The third witness names it again.');
-  const repeated = await name(2).then(
-    () => 'taken',
-    (error: unknown) => {
-      if (error instanceof MachineError && error.code === 'STEP_REFUSED') return 'refused';
-      throw error;
-    },
-  );
+  const taken = await name(2).then(() => 'taken', nullIfError(MachineError, 'STEP_REFUSED'));
+  const repeated = taken ?? 'refused';
   const balances = await Promise.all(
     keys.map(async (key) => Number((await node.account(unhex(key)!, { signal })).tokens)),
   );

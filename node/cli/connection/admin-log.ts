@@ -3,7 +3,7 @@
 import type { AdminChangeView, AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import type { ReportedFreshness } from '../../api-schema/schemas.ts';
 import type { PageOptions } from '../../client/http/http.ts';
-import { everyPage, shortened } from './connect.ts';
+import { latestList, shortened } from './connect.ts';
 
 export type AdminChanges = ReportedFreshness & {
   readonly verified: false;
@@ -17,16 +17,12 @@ export async function readAdminChanges(
   ask: (page: PageOptions) => Promise<AdminLogPage>,
   limit: number,
 ): Promise<AdminChanges> {
-  const found: AdminChangeView[] = [];
   let firstHeight = 0;
-  let freshness: ReportedFreshness | undefined;
-  const all = everyPage(async (options) => {
+  const { data: found, ...freshness } = await latestList(async (options) => {
     const page = await ask(options);
     ({ firstHeight } = page);
-    freshness ??= { blockTimeMs: page.blockTimeMs, staleWarning: page.staleWarning };
     return page;
-  });
-  for await (const change of all) if (found.push(change) > limit) break;
+  }, limit + 1);
   const changes = found.slice(0, limit);
   return { verified: false, firstHeight, changes, truncated: found.length > limit, ...freshness };
 }

@@ -6,8 +6,8 @@ import type { Client } from '../../client/http/http.ts';
 import { ClientError } from '../../program/error.ts';
 import { acceptsConnections } from '../../validator/operator/port-probe.ts';
 import type { Context } from '../frame/command.ts';
-import { CliError, exitCodes } from '../frame/error.ts';
 import { localApi, type NodeValues, nodeAt, openClient } from './connect.ts';
+import { catalogued } from './transaction.ts';
 
 /** Where to look for a node, and for how long in milliseconds. */
 export type NodeSearch = {
@@ -67,7 +67,13 @@ export async function findNode(
       output.detail(`no node at ${url}: ${found.reason}`);
       return null;
     case 'silent':
-      throw silent(url, slowProbeMs, found.reason);
+      throw catalogued(
+        'NODE_SILENT',
+        `the server at ${url} did not respond within ${slowProbeMs / 1_000} s (last error: ${found.reason})`,
+        'Nothing was submitted.\n' +
+          `If it is your node, try again when it is less busy, or select it with --api ${url}.\n` +
+          'To use a temporary network instead, pass --api embedded.',
+      );
   }
 }
 
@@ -111,16 +117,3 @@ async function probe({ url, token, answerMs, signal }: Probe): Promise<Probed> {
 }
 
 const muteCodes: readonly string[] = ['CLIENT_TIMEOUT', 'CLIENT_UNREACHABLE', 'CLIENT_BROKEN_OFF'];
-
-function silent(url: string, ms: number, reason: string): CliError {
-  return new CliError({
-    code: 'NODE_SILENT',
-    message: `the server at ${url} did not respond within ${ms / 1_000} s (last error: ${reason})`,
-    hint:
-      'Nothing was submitted.\n' +
-      `If it is your node, try again when it is less busy, or select it with --api ${url}.\n` +
-      'To use a temporary network instead, pass --api embedded.\n' +
-      'More: anwansi explain NODE_SILENT',
-    exitCode: exitCodes.network,
-  });
-}

@@ -84,7 +84,7 @@ export function catalogued(
   code: string,
   message: string,
   hint?: string,
-  claim?: WriteClaim,
+  options?: ErrorOptions & WriteClaim,
 ): CliError {
   const entry = codeEntry(code);
   return new CliError(
@@ -94,7 +94,7 @@ export function catalogued(
       hint: `${hint ?? entry?.remedy ?? ''}\nMore: anwansi explain ${code}`,
       exitCode: entry?.exitCode ?? exitCodes.network,
     },
-    claim,
+    options,
   );
 }
 

@@ -19,13 +19,14 @@ import {
   setFolder,
   setNames,
 } from '../../client/data-sets/registry.ts';
+import { reportReading } from '../../client/jobs/read-progress.ts';
 import { isPlaceable, isStoreUrl } from '../../object-store/client.ts';
 import { shownUrl } from '../../object-store/error.ts';
 import { installHashes } from '../../validator/runtime/hashes.ts';
 import type { Context } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
 import { table } from '../frame/output.ts';
-import { shownReading } from '../frame/print-work.ts';
+import { readingPrinter } from '../frame/print-work.ts';
 import type { StoreValues } from './store-options.ts';
 import { dataUser } from './user.ts';
 
@@ -149,7 +150,7 @@ export async function check({ name }: Named, context: Context) {
   const other = new Set([...changes.changed, ...changes.removed]);
   const files = data.files.filter(({ path }) => !other.has(path));
   await installHashes();
-  const { items, damaged } = await shownReading(files, output, (onRead) =>
+  const { items, damaged } = await reportReading(files, readingPrinter(output), (onRead) =>
     checkItems({ ...data, files }, onRead, signal),
   );
   const lines = Object.entries({ ...changes, damaged }).flatMap(([what, urls]) => [

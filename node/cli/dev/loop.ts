@@ -15,7 +15,7 @@ import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hex } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { openProject, type Project } from '../../authoring/project.ts';
@@ -119,13 +119,7 @@ function unseededMark({ root, table }: Loop): string {
 }
 
 async function hasTable({ tables, table }: Loop): Promise<boolean> {
-  try {
-    await tables.status(table);
-    return true;
-  } catch (error) {
-    if (error instanceof TableError && error.code === 'TABLE_UNKNOWN') return false;
-    throw error;
-  }
+  return (await tables.status(table).catch(nullIfError(TableError, 'TABLE_UNKNOWN'))) !== null;
 }
 
 async function isUsable(loop: Loop): Promise<boolean> {

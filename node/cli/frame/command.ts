@@ -301,9 +301,8 @@ async function settleFiles(
   context: Context,
 ): Promise<Readonly<Record<string, unknown>>> {
   const settled = { ...values };
-  const sources: NamedFile[] = [];
+  const sources: (NamedFile & { readonly name: string })[] = [];
   const targets: NamedFile[] = [];
-  const places: ((file: string) => void)[] = [];
   for (const spec of specs) {
     const { name, what, kind } = spec;
     const value = values[name];
@@ -317,28 +316,17 @@ async function settleFiles(
       settled[name] = undefined;
     } else if (kind === 'target' && typeof value === 'string') targets.push({ what, path: value });
     const isSource = kind === 'source' || (kind === 'text' && 'orSource' in spec && value === '-');
-    if (isSource && typeof value === 'string') {
-      sources.push({ what, path: value });
-      places.push((file) => {
-        settled[name] = file;
-      });
-    }
-    if (kind !== 'sources' && kind !== 'inputs') continue;
-    const files = [...(value as readonly string[])];
-    settled[name] = files;
-    for (const [index, path] of files.entries()) {
-      sources.push({ what, path });
-      places.push((file) => {
-        files[index] = file;
-      });
-    }
+    if (isSource && typeof value === 'string') sources.push({ name, what, path: value });
+    if (kind === 'sources' || kind === 'inputs')
+      for (const path of value as readonly string[]) sources.push({ name, what, path });
   }
   if (sources.length + targets.length === 0) return settled;
   // Loaded on demand, so that help is fast.
   const { checkApart, readableFiles } = await import('./files.ts');
   await checkApart(targets, sources);
   const files = await readableFiles(sources, context);
-  for (const [index, place] of places.entries()) place(files[index]!);
+  for (const [name, own] of Map.groupBy(files, (_, at) => sources[at]!.name))
+    settled[name] = Array.isArray(values[name]) ? own : own[0];
   return settled;
 }
 

@@ -95,14 +95,9 @@ export async function runCommandLine(
   const helpAllAt = words
     .slice(0, words.includes('--') ? words.indexOf('--') : undefined)
     .indexOf(helpAllFlag);
-  const commander = build(
-    { ...program, showsAllHelp: helpAllAt >= 0 },
-    surroundings,
-    (path) => resolvePath(surroundings, path),
-    (one) => {
-      found = one;
-    },
-  );
+  const commander = build({ ...program, showsAllHelp: helpAllAt >= 0 }, surroundings, (one) => {
+    found = one;
+  });
   try {
     commander.parse(
       withHelpOption(helpAllAt < 0 ? words : words.with(helpAllAt, '--help'), commander),
@@ -283,10 +278,10 @@ function report(output: OutputFrame, thrown: unknown, verbose: boolean): number 
 
 function build(
   { version, summary, commands, showsAllHelp }: CommandLine & { readonly showsAllHelp: boolean },
-  { stdout, stderr, calledAs = 'anwansi' }: ProcessInterface,
-  resolvePath: (path: string) => string,
+  surroundings: ProcessInterface,
   invoke: (found: FoundCommand) => void,
 ): CommanderCommand {
+  const { stdout, stderr, calledAs = 'anwansi' } = surroundings;
   const commander = new CommanderCommand('anwansi')
     .description(summary)
     .version(version, '-V, --version', 'Show the version.')
@@ -313,7 +308,8 @@ function build(
       getErrHasColors: () => false,
     });
   configureHelp(commander, showsAllHelp);
-  for (const command of commands) command.register(commander, resolvePath, invoke);
+  for (const command of commands)
+    command.register(commander, (path) => resolvePath(surroundings, path), invoke);
   return commander;
 }
 

@@ -88,6 +88,12 @@ export function parseEpoch(text: string): number {
 
 export const programArgument = 'Name of an example program, folder of a program, or .wasm file.';
 
+/** Options of the commands that try a program on a sample. */
+export const sampleOptions = {
+  input: { kind: 'inputs', placeholder: 'PATH', describe: 'A typical input.' },
+  params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the program.' },
+} as const;
+
 // The options for fuel limits.
 
 const option = (what: string, most: bigint, otherwise = 'default: from the measurement') =>

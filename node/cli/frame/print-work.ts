@@ -1,8 +1,6 @@
 /** Shows the progress of a long operation on an input: bytes, items, and time remaining. */
 import type { Emit } from '../../client/jobs/events.ts';
-import { reportReading } from '../../client/jobs/read-progress.ts';
-import type { JobInput } from '../../program/input.ts';
-import type { Output, WorkView } from './output.ts';
+import type { Output, ProgressView, WorkView } from './output.ts';
 
 /** Progress is shown only after this many milliseconds. */
 export const shortWorkMs = 2_000;
@@ -13,69 +11,49 @@ function leftMs(share: number, elapsedMs: number): number | null {
   return share < 0.01 || share >= 1 ? null : (elapsedMs * (1 - share)) / share;
 }
 
-/** Runs `read` and shows the progress that it reports through its callbacks. */
-export function shownReading<T>(
-  files: JobInput['files'],
+/** Shows a view at each interval, unless it is null. Returns the function that ends the display. */
+export function showRepeatedly(
   output: Pick<Output, 'progress'>,
-  read: (onRead: (bytes: number) => void, onItem: () => void) => Promise<T>,
-): Promise<T> {
-  return reportReading(files, readingPrinter(output), read);
+  intervalMs: number,
+  viewAt: (elapsedMs: number) => ProgressView | null,
+): () => void {
+  const startedAt = performance.now();
+  const progress = output.progress();
+  const timer = setInterval(() => {
+    const view = viewAt(performance.now() - startedAt);
+    if (view !== null) progress.show(view);
+  }, intervalMs);
+  return () => {
+    clearInterval(timer);
+    progress.end();
+  };
 }
 
 /** Shows the events `reading` until the event `read`, and ignores all others. */
 export function readingPrinter(output: Pick<Output, 'progress'>): Emit {
   let latest = { bytes: 0, total: null as number | null, items: 0 };
   let stop: (() => void) | null = null;
-  const start = (): (() => void) => {
-    const startedAt = performance.now();
-    const progress = output.progress();
-    const timer = setInterval(() => {
-      const elapsedMs = performance.now() - startedAt;
-      const { bytes: done, total, items } = latest;
-      if (elapsedMs < shortWorkMs || done === 0) return;
-      const share = total === null || total === 0 ? null : done / total;
-      const work: WorkView = {
-        share,
-        bytes: { done, total },
-        items: { done: items, total: null },
-        leftMs: share === null ? null : leftMs(share, elapsedMs),
-      };
-      progress.show({ state: 'reading', elapsedMs, work });
-    }, tickMs);
-    return () => {
-      clearInterval(timer);
-      progress.end();
+  const viewAt = (elapsedMs: number): ProgressView | null => {
+    const { bytes: done, total, items } = latest;
+    if (elapsedMs < shortWorkMs || done === 0) return null;
+    const share = total === null || total === 0 ? null : done / total;
+    const work: WorkView = {
+      share,
+      bytes: { done, total },
+      items: { done: items, total: null },
+      leftMs: share === null ? null : leftMs(share, elapsedMs),
     };
+    return { state: 'reading', elapsedMs, work };
   };
   return (event) => {
     if (event.kind === 'reading') {
       latest = event;
-      stop ??= start();
+      stop ??= showRepeatedly(output, tickMs, viewAt);
     } else if (event.kind === 'read') {
       stop?.();
       stop = null;
     }
   };
-}
-
-/** Shows how many files are done, if the operation takes a long time. */
-export function shownCount(
-  state: string,
-  total: number,
-  output: Pick<Output, 'progress'>,
-): { readonly done: (count: number) => void; readonly end: () => void } {
-  const startedAt = performance.now();
-  const progress = output.progress();
-  const done = (count: number): void => {
-    const elapsedMs = performance.now() - startedAt;
-    if (elapsedMs < shortWorkMs) return;
-    progress.show({
-      state,
-      elapsedMs,
-      subtasks: { done: count, total, name: 'files' },
-    });
-  };
-  return { done, end: progress.end };
 }
 
 export type Execution = {

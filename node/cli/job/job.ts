@@ -155,11 +155,7 @@ export const jobWatch = defineCommand({
       const first = await client.job(id, { signal });
       const leave = leaving(client.url, context);
       leave.following(id);
-      const code = await leave.during(
-        watch(sightings(client, first, context), client.url, context),
-      );
-      leave.over();
-      return code;
+      return leave.during(watch(client, first, context));
     }),
 });
 
@@ -195,16 +191,14 @@ function isSameView(a: JobView, b: JobView): boolean {
   return JSON.stringify({ ...a, at: 0 }) === JSON.stringify({ ...b, at: 0 });
 }
 
-async function watch(
-  events: AsyncIterable<JobEvent>,
-  url: string,
-  { output }: Context,
-): Promise<number> {
+async function watch(client: Client, first: JobView, context: Context): Promise<number> {
+  const { output } = context;
+  const { url } = client;
   const startedAt = Date.now();
   const progress = jobProgress(output);
-  let last: JobView | null = null;
+  let last = first;
   try {
-    for await (const event of events) {
+    for await (const event of sightings(client, first, context)) {
       last = event.job;
       if (output.json) output.event(event, '');
       const elapsedMs = Date.now() - startedAt;
@@ -215,7 +209,6 @@ async function watch(
   } finally {
     progress.end();
   }
-  if (last === null) throw new Error('events end with an end');
   const { id, state, reason } = last;
   if (state !== 'settled' && state !== 'failed') {
     output.result(last, jobLines(last, url).join('\n'));

@@ -14,6 +14,7 @@ import { ClientError } from '../../program/error.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { JobError } from '../../program/job-error.ts';
 import { toCliError } from '../connection/connect.ts';
+import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import { CliError, exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
@@ -159,16 +160,14 @@ function stepPrinter(connection: JobConnection, context: Context): StepPrinter {
         return leave.over();
     }
   };
-  const during: StepPrinter['during'] = async (running, refusal) => {
+  const during: StepPrinter['during'] = (running, refusal) => {
     const advised = running.finally(stages.end).catch(async (error: unknown) => {
       endProgress();
       if (followed !== null) throw lostSightOf(error, followed.id, connection, context);
       const stage = stages.running();
       throw await refusal(stage === null ? error : lostSightOf(error, stage, connection, context));
     });
-    const outcome = await leave.during(advised);
-    leave.over();
-    return outcome;
+    return leave.during(advised);
   };
   return { print, during };
 }
@@ -208,18 +207,10 @@ function renewalText({ reason, before, prepared }: Renewal): string {
 /** The error for a stalled embedded network. It stops with the command, so the job cannot resume. */
 function stalledHere(error: ClientError, seats: number): CliError {
   const most = faultyMax(seats);
-  return new CliError(
-    {
-      code: error.code,
-      message: error.message,
-      hint:
-        'The embedded network has stopped, so the job cannot resume. ' +
-        `Run it again with at most ${most} of the ${seats} validators faulty: --faulty ${most}.\n` +
-        `More: anwansi explain ${error.code}`,
-      exitCode: exitCodes.network,
-    },
-    { cause: error },
-  );
+  const hint =
+    'The embedded network has stopped, so the job cannot resume. ' +
+    `Run it again with at most ${most} of the ${seats} validators faulty: --faulty ${most}.`;
+  return catalogued(error.code, error.message, hint, { cause: error });
 }
 
 function refused(refusal: string): CliError {
@@ -248,9 +239,7 @@ function lostSightOf(
   if (code === 'JOB_FATE_UNKNOWN') printState(output, id, 'unknown');
   if (code !== 'NOT_INCLUDED') return error;
   printState(output, id, 'expired');
-  const message = `job ${hex(id)} expired: ${error.message}`;
-  const hint = `${codeEntry(code)!.remedy}\nMore: anwansi explain ${code}`;
-  return new CliError({ code, message, hint, exitCode: exitCodes.jobExpired }, { cause: error });
+  return catalogued(code, `job ${hex(id)} expired: ${error.message}`, undefined, { cause: error });
 }
 
 /** Includes the job's id and state in the JSON document, so scripts get them even without a result. */

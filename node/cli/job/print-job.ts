@@ -100,12 +100,14 @@ export function leaving(url: string | null, { output, signal, onExit }: Context)
       job = id;
     },
     /**
-     * Awaits an operation on the job. A CliError already describes the job's state, so it suppresses
+     * Awaits the end of the job. A CliError already describes the job's state, so it suppresses
      * the warning.
      */
     during: async <T>(work: Promise<T>): Promise<T> => {
       try {
-        return await work;
+        const outcome = await work;
+        job = null;
+        return outcome;
       } catch (error) {
         const hasEnded = error instanceof ClientError && error.code === 'OBJECT_UNAVAILABLE';
         if ((error instanceof CliError || hasEnded) && !signal.aborted) job = null;

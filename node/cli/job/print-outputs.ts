@@ -8,7 +8,7 @@ import { openHost } from '../../job-host/host.ts';
 import { JobError } from '../../program/job-error.ts';
 import { toldAway } from '../connection/connect.ts';
 import type { Context } from '../frame/command.ts';
-import { shownCount } from '../frame/print-work.ts';
+import { shortWorkMs } from '../frame/print-work.ts';
 import type { Present } from './print-run.ts';
 
 /**
@@ -34,9 +34,15 @@ export async function writeFiles(
       if (signal.aborted) output.note(again);
     });
   }
-  const shown = shownCount('writing', files.length, output);
+  const startedAt = performance.now();
+  const progress = output.progress();
+  const showWritten = (done: number): void => {
+    const elapsedMs = performance.now() - startedAt;
+    const subtasks = { done, total: files.length, name: 'files' };
+    if (elapsedMs >= shortWorkMs) progress.show({ state: 'writing', elapsedMs, subtasks });
+  };
   const emit: Emit = (event) => {
-    if (event.kind === 'writing') shown.done(event.files);
+    if (event.kind === 'writing') showWritten(event.files);
     if (event.kind === 'note') output.detail(event.text);
     if (event.kind === 'warning') output.warn(event.text);
     if (event.kind === 'node-away') toldAway(job!.node.url, context)();
@@ -53,7 +59,7 @@ export async function writeFiles(
     const hint = code === 'OUTPUTS_MISSING' ? `${remedy}\nMore: anwansi explain ${code}` : again;
     throw new JobError({ code, message, hint }, { cause: error });
   } finally {
-    shown.end();
+    progress.end();
   }
   return {
     shown: utf8(`result ${files.length} ${files.length === 1 ? 'file' : 'files'} in ${out}\n`),

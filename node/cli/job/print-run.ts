@@ -8,7 +8,7 @@ import type { EndedJob } from '../../client/jobs/submit.ts';
 import { limitsOf } from '../../program/fuel.ts';
 import { resultDocument } from '../../verifier/document.ts';
 import type { Context } from '../frame/command.ts';
-import { CliError, exitCodes } from '../frame/error.ts';
+import { CliError } from '../frame/error.ts';
 import { writeTarget } from '../frame/write-files.ts';
 import type { JobConnection } from './embedded-network.ts';
 import { tellDissent } from './print-dissent.ts';
@@ -22,7 +22,7 @@ import {
   measuredDocument,
   unrenderableJob,
 } from './print-fuel.ts';
-import { checkAdvice, costLine, receiptLine, tellCertainty } from './print-summary.ts';
+import { checkAdvice, costLine, receiptLine, tellCertainty, unverified } from './print-summary.ts';
 
 /** A job that ended with a receipt. */
 export type FinishedJob = Omit<EndedJob, 'audited'> &
@@ -80,18 +80,13 @@ export async function tellRun(
   const { job: terms } = prepared.signed;
   for (const finding of conclusion.findings.filter(({ check }) => check === 'lane'))
     output.detail(`lane ${finding.lane}: ${finding.because}`);
-  if (conclusion.verdict !== 'verified') {
-    const deciding = conclusion.findings.find(({ code }) => code === conclusion.code);
-    throw new CliError({
-      code: conclusion.code ?? 'RECEIPT_UNVERIFIED',
-      message: `the receipt of the job does not verify: ${deciding?.because ?? conclusion.verdict}`,
-      hint:
-        unkept === null
-          ? `The receipt was saved. For details, run: ${verifying}`
-          : `${unkept.message}\n${unkept.detail.hint}`,
-      exitCode: conclusion.verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
-    });
-  }
+  if (conclusion.verdict !== 'verified')
+    throw unverified(
+      conclusion,
+      unkept === null
+        ? `The receipt was saved. For details, run: ${verifying}`
+        : `${unkept.message}\n${unkept.detail.hint}`,
+    );
   printOutvoted(job, context);
   if (conclusion.result !== null) tellCertainty(audit, output, caveat);
   const dissent = await dissentOf(job, context);

@@ -1,9 +1,11 @@
 /** Words the summary of a job: how sure its result is, what it cost, and where its receipt is. */
+
 import { assuranceDetails } from '../../../protocol/receipt/job/assurance.ts';
-import type { Audit } from '../../../protocol/receipt/job/audit.ts';
+import type { Audit, Conclusion } from '../../../protocol/receipt/job/audit.ts';
 import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { validatorWarnings } from '../../base/validator-warnings.ts';
 import { jobConfidence } from '../../verifier/confidence.ts';
+import { CliError, exitCodes } from '../frame/error.ts';
 import type { Output } from '../frame/output.ts';
 
 type SignedAssurance = Pick<Audit, 'assurance' | 'signers' | 'segments'>;
@@ -33,6 +35,14 @@ export function tellCertainty(
   output.note(`${jobConfidence(assurance)}${caveat === null ? '' : ` ${caveat}`}`);
   validatorWarnings(segments.flatMap((part) => part.signers ?? [])).forEach(output.note);
   output.detail(assuranceDetails(assurance));
+}
+
+/** The error for a receipt that does not verify. */
+export function unverified({ verdict, code, findings }: Conclusion, hint: string): CliError {
+  const deciding = findings.find((finding) => finding.code === code);
+  const message = `the receipt of the job does not verify: ${deciding?.because ?? verdict}`;
+  const exitCode = verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive;
+  return new CliError({ code: code ?? 'RECEIPT_UNVERIFIED', message, hint, exitCode });
 }
 
 export function costLine(

@@ -1,6 +1,7 @@
 /** The command `quote`: estimates a job's cost in executions and fuel, and its error bound. */
 
 import { fuelUnit } from '../../../contracts-sim/contracts.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
 import { faultyMax, seatCountMax, seatCountMin } from '../../../protocol/params.ts';
 import { formatRatio, type Ratio } from '../../../protocol/ratio.ts';
 import { SamplingError } from '../../../protocol/sampling/error.ts';
@@ -190,12 +191,8 @@ function quoteOf(seats: number, share: Adversary | null, lossExponent: number): 
 }
 
 function quoteOrRefusal(seats: number, share: Adversary | null, lossExponent: number): Quote {
-  try {
-    return quoteOf(seats, share, lossExponent);
-  } catch (error) {
-    if (!(error instanceof SamplingError)) throw error;
-    return { seats, adversary: share ?? 0, plan: null };
-  }
+  const found = unlessThrown(SamplingError, () => quoteOf(seats, share, lossExponent));
+  return found ?? { seats, adversary: share ?? 0, plan: null };
 }
 
 function headingOf(estimate: Estimate | null): string[] {

@@ -17,9 +17,9 @@ import { ownKeys } from '../account/keys.ts';
 import { scratchFolder, waitNotes } from '../connection/connect.ts';
 import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
-import { CliError, exitCodes } from '../frame/error.ts';
 import { chosenTrust } from '../verify/choose-trust.ts';
 import type { JobConnection } from './embedded-network.ts';
+import type { JobValues } from './job-options.ts';
 import {
   type Bill,
   billOf,
@@ -28,23 +28,14 @@ import {
   failureWords,
   unrenderableJob,
 } from './print-fuel.ts';
-
-/** The user's options for a job that runs through a node. */
-export type RemoteValues = {
-  readonly keyFile: string | undefined;
-  readonly trust: string | undefined;
-  /** The name of the job in job lists. */
-  readonly name: string | undefined;
-  /** Whether the command exits before there is a receipt to audit. */
-  readonly detach: boolean;
-};
+import { unverified } from './print-summary.ts';
 
 /**
  * Connects to a node's network for running jobs. @throws if the key, trust file or node is unavailable
  */
 export async function remoteConnection(
   client: Client,
-  values: RemoteValues,
+  values: Pick<JobValues, 'keyFile' | 'trust' | 'name' | 'detach'>,
   context: Context,
 ): Promise<JobConnection> {
   const { signal } = context;
@@ -140,18 +131,13 @@ export function receiptBill({ receipt, ...audit }: Audit): Bill | null {
  * @throws CliError if the receipt does not verify
  */
 export function checkVerified({ conclusion }: AuditedReceipt, file: string | null): void {
-  const { verdict, code, findings } = conclusion;
-  if (verdict === 'verified') return;
-  const deciding = findings.find((finding) => finding.code === code);
-  throw new CliError({
-    code: code ?? 'RECEIPT_UNVERIFIED',
-    message: `the receipt of the job does not verify: ${deciding?.because ?? verdict}`,
-    hint:
-      file === null
-        ? 'For details, save the receipt with `anwansi job receipt JOB --out FILE`, then run `anwansi verify FILE --trust TRUST.json`.'
-        : `The receipt was saved. For details, run: anwansi verify ${file} --trust TRUST.json`,
-    exitCode: verdict === 'refuted' ? exitCodes.refuted : exitCodes.inconclusive,
-  });
+  if (conclusion.verdict === 'verified') return;
+  throw unverified(
+    conclusion,
+    file === null
+      ? 'For details, save the receipt with `anwansi job receipt JOB --out FILE`, then run `anwansi verify FILE --trust TRUST.json`.'
+      : `The receipt was saved. For details, run: anwansi verify ${file} --trust TRUST.json`,
+  );
 }
 
 /** The rendered result of a verified receipt. @throws CliError if there is no result */

@@ -108,10 +108,11 @@ async function printDetached(
 
 async function printEnded(
   { job: { audited, ...ended }, explanation }: Extract<PipelineOutcome, { readonly kind: 'ended' }>,
-  { plan, connection, networkMs, named, present }: CommandRun,
+  run: CommandRun,
   values: JobValues,
   context: Context,
 ): Promise<void> {
+  const { plan, connection } = run;
   const { id } = ended.prepared;
   if (audited === null) {
     printState(context.output, id, ended.record.state);
@@ -138,21 +139,9 @@ async function printEnded(
   const job = finishedJob({ ...ended, audited: saved }, connection, plan.explain && explanation);
   const outFile = values.out ?? null;
   const caveat = trustCaveat(connection.trust, values.trust);
-  return tellRun(
-    job,
-    {
-      networkMs,
-      verifying,
-      readsTables: tables !== null,
-      receiptFile,
-      caveat,
-      unkept,
-      outFile,
-      named,
-      present,
-    },
-    context,
-  );
+  const readsTables = tables !== null;
+  const report = { ...run, verifying, readsTables, receiptFile, caveat, unkept, outFile };
+  return tellRun(job, report, context);
 }
 
 function finishedJob(

@@ -490,15 +490,11 @@ const accept = defineCommand({
     acting(context, values, async ({ account, client, genesis }) => {
       let { what: key, as: requested } = values;
       const pasted = await pastedInvitation(key, context);
-      if (pasted !== null) {
-        const [kept] = requested;
-        if (kept === undefined) throw usageError('missing --as', 'Add --as NAME.');
-        await account.redeem(pasted, kept);
-        return [{ names: [kept] }, `you hold ${kept}`];
-      }
-      if (values.invite !== undefined) {
+      if (pasted !== null && requested.length === 0)
+        throw usageError('missing --as', 'Add --as NAME.');
+      if (pasted !== null || values.invite !== undefined) {
         const [kept = key] = requested;
-        await account.redeem(await ownKeys(genesis, values.invite, context), kept);
+        await account.redeem(pasted ?? (await ownKeys(genesis, values.invite, context)), kept);
         return [{ names: [kept] }, `you hold ${kept}`];
       }
       if (!key.includes('/')) {

@@ -4,7 +4,7 @@ import { access, constants } from 'node:fs/promises';
 import { BlockList, isIP, isIPv6 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { concatBytes, unhex } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
 import { guardPicosecondsPerFuel } from '../../../protocol/params.ts';
 import { catchUpText } from '../../api-schema/catch-up-text.ts';
 import { codeEntry } from '../../base/codes.ts';
@@ -125,18 +125,15 @@ function silent({ url }: Client, reason: unknown, lock: Lock | null): Finding {
       consequence: 'The node is running, but its health cannot be checked.',
       remedy: 'Name its data directory with --data-dir, or its token with --token-file.',
     };
+  const failed = { name: 'api', state: 'failed', cause: (reason as Error).message } as const;
   if (lock?.isOwn)
     return {
-      name: 'api',
-      state: 'failed',
-      cause: (reason as Error).message,
+      ...failed,
       consequence: 'A node runs on this data directory, but is not reachable at this address.',
       remedy: 'Give the address that it printed when it started (`api`): --api URL.',
     };
   return {
-    name: 'api',
-    state: 'failed',
-    cause: (reason as Error).message,
+    ...failed,
     consequence: 'Jobs cannot be submitted here, and the node’s health cannot be checked.',
     remedy:
       remedyOf(reason) ?? `Start the node, or give its address if it is not ${url}: --api URL.`,
@@ -464,13 +461,8 @@ function unusableKey(error: unknown): Finding {
 
 /** The network for which the key of a directory is locked; null before the first start. */
 async function networkOf(paths: OperatorPaths, status: Status | null): Promise<Uint8Array | null> {
-  try {
-    return (await genesisOf(paths, null)).network;
-  } catch (error) {
-    const isMissing = error instanceof OperatorError && error.code === 'GENESIS_NOT_FOUND';
-    if (!isMissing) throw error;
-    return status === null ? null : unhex(status.network);
-  }
+  const own = await genesisOf(paths, null).catch(nullIfError(OperatorError, 'GENESIS_NOT_FOUND'));
+  return own?.network ?? (status === null ? null : unhex(status.network));
 }
 
 /** @param holder - The data directory of the locking process, if it differs from this one. */

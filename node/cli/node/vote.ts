@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LimitChange } from '../../../protocol/account/limit-change.ts';
 import { hex } from '../../../protocol/bytes.ts';
-import { ProtocolError } from '../../../protocol/errors.ts';
+import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
 import {
   feeBounds,
   issuableTokens,
@@ -171,11 +171,10 @@ async function vote(session: SeatState, values: MotionValues): Promise<void> {
 
   context.output.repeating(() => 'A vote is safe to repeat, because each motion passes only once.');
   const action = { kind: 'motion', number, change } as const;
-  const outcome = await orderActions(client, owner, [action], context).catch((error: unknown) => {
-    const code = error instanceof ProtocolError ? error.code : null;
-    // The other owners may have passed this very motion.
-    return code === 'MOTION_NUMBER' ? null : Promise.reject(error);
-  });
+  // The other owners may have passed this very motion.
+  const outcome = await orderActions(client, owner, [action], context).catch(
+    nullIfError(ProtocolError, 'MOTION_NUMBER'),
+  );
 
   const { next, last, needed, proposals } = (await readLimits(client, context)).motions;
   const passed = next === number + 1 && isDeepStrictEqual(last, details);

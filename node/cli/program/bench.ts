@@ -9,8 +9,9 @@ import { formatFuel } from '../../program/fuel.ts';
 import { withTraceback } from '../../program/traceback.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
-import { fuelLimitsOf, fuelOptions, programArgument } from '../frame/options.ts';
+import { fuelLimitsOf, fuelOptions, programArgument, sampleOptions } from '../frame/options.ts';
 import { table } from '../frame/output.ts';
+import { showRepeatedly } from '../frame/print-work.ts';
 import { foreseenDocument, incompleteMeasures, linesDocument } from '../job/print-forecast.ts';
 import {
   estimateExit,
@@ -42,12 +43,7 @@ export const programBench = defineCommand({
     program: { kind: 'text', describe: programArgument },
   },
   options: {
-    input: {
-      kind: 'inputs',
-      placeholder: 'PATH',
-      describe: 'A typical input.',
-    },
-    params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the program.' },
+    ...sampleOptions,
     items: {
       kind: 'integer',
       placeholder: 'N',
@@ -71,9 +67,8 @@ export const programBench = defineCommand({
     const sandboxed = await sandboxProgram(context, program, params ?? '');
     const itemCount = items ?? defaultItemCount;
     const options = { inputPath: input, itemCount, only: item ?? null, requested };
-    const progress = showItems(context);
-    const bench = await benchProgram(sandboxed, { ...options, told: progress.told }).finally(
-      progress.end,
+    const bench = await withProgress(context, (told) =>
+      benchProgram(sandboxed, { ...options, told }),
     );
     // For a single item, this command already prints all details.
     const isOfValues = foreseenOf(bench)[0]?.what === 'combine';
@@ -89,26 +84,18 @@ export const programBench = defineCommand({
 const tickMs = 500;
 
 /** Shows progress if running the items takes a noticeable time. */
-function showItems({ output, onExit }: Context) {
-  const startedAt = performance.now();
-  const progress = output.progress();
+function withProgress(
+  { output, onExit }: Context,
+  measure: (told: (done: number, total: number) => void) => Promise<Bench>,
+): Promise<Bench> {
   let items = { done: 0, total: 0 };
-  const show = (): void =>
-    progress.show({
-      state: 'measuring',
-      elapsedMs: performance.now() - startedAt,
-      items,
-    });
-  const timer = setInterval(show, tickMs).unref();
-  const end = (): void => {
-    clearInterval(timer);
-    progress.end();
-  };
+  const end = showRepeatedly(output, tickMs, (elapsedMs) => ({
+    state: 'measuring',
+    elapsedMs,
+    items,
+  }));
   onExit(end);
-  const told = (done: number, total: number): void => {
-    items = { done, total };
-  };
-  return { told, end };
+  return measure((done, total) => (items = { done, total })).finally(end);
 }
 
 /** The time limit per unit of fuel, in nanoseconds, after which a call is aborted. */

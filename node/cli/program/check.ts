@@ -22,8 +22,9 @@ import type { Program } from '../../program/program.ts';
 import { dataDirectory } from '../connection/data-directory.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
-import { programArgument } from '../frame/options.ts';
+import { programArgument, sampleOptions } from '../frame/options.ts';
 import type { Output } from '../frame/output.ts';
+import { shortWorkMs, showRepeatedly } from '../frame/print-work.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import {
   closerLine,
@@ -67,12 +68,7 @@ export const programCheck = defineCommand({
       default: 1_000,
     },
     seed: { kind: 'text', placeholder: 'S', describe: 'Random seed, to reproduce a check.' },
-    input: {
-      kind: 'inputs',
-      placeholder: 'PATH',
-      describe: 'A typical input.',
-    },
-    params: { kind: 'text', placeholder: 'JSON', describe: 'Parameters of the program.' },
+    ...sampleOptions,
     report: { kind: 'target', placeholder: 'FILE', describe: 'Output file for the report.' },
   },
   run: async (context, { program, runs, seed: given, input, params, report: file }) => {
@@ -175,8 +171,7 @@ async function rememberCheck(
   await remembered.write(report.program as Cid, parameters, blob ?? lawBlob(report));
 }
 
-/** Milliseconds before progress is shown, and between two updates. */
-const quietMs = 2_000;
+/** Milliseconds between two updates of the progress. */
 const tickMs = 500;
 
 /** A running check. */
@@ -189,19 +184,16 @@ export type CheckProgress = {
 
 /** Starts the display: a few lines redrawn in place on a terminal, otherwise one line per stage. */
 export function checkProgress(output: Pick<Output, 'progress'>, runs: number): CheckProgress {
-  const startedAt = performance.now();
-  const shown = output.progress();
   let tried = 0;
   let broken = false;
-  const timer = setInterval(() => {
-    const elapsedMs = performance.now() - startedAt;
-    if (elapsedMs < quietMs) return;
-    shown.show({
+  const end = showRepeatedly(output, tickMs, (elapsedMs) => {
+    if (elapsedMs < shortWorkMs) return null;
+    return {
       state: broken ? 'a law is broken: shrinking the counterexample' : 'checking the laws',
       elapsedMs,
       subtasks: { done: tried, total: broken ? 0 : runs, name: 'statements' },
-    });
-  }, tickMs);
+    };
+  });
   return {
     trying: (count) => {
       tried = count;
@@ -209,9 +201,6 @@ export function checkProgress(output: Pick<Output, 'progress'>, runs: number): C
     broke: () => {
       broken = true;
     },
-    end: () => {
-      clearInterval(timer);
-      shown.end();
-    },
+    end,
   };
 }

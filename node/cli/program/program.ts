@@ -152,7 +152,10 @@ export const programTest = defineCommand({
       );
     const sandboxed = await sandboxProgram(context, module, '');
     const results: TestedCase[] = [];
-    if (keep !== null) await makeKeptFolder(keep);
+    if (keep !== null)
+      await makeFolder(keep).catch((cause: Error) => {
+        throw unwritable(keep, systemReason(cause), cause);
+      });
     const kept = new Map<TestedCase, string>();
     const test = project.recipe.isTable ? testTable : project.isMachine ? testMachine : testCase;
     for (const one of cases) {
@@ -194,12 +197,6 @@ const shownMax = 48;
 
 function isLong({ differing }: TestedCase): boolean {
   return differing !== null && differing.found.length > shownMax;
-}
-
-async function makeKeptFolder(folder: string): Promise<void> {
-  await makeFolder(folder).catch((cause: Error) => {
-    throw unwritable(folder, systemReason(cause), cause);
-  });
 }
 
 /**
