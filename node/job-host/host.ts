@@ -44,6 +44,7 @@ export function openHost(options: HostOptions): JobHost {
     emit,
     warn: (text: string) => emit({ kind: 'warning', text }),
   };
+  const tell = (text: string): void => emit({ kind: 'note', text });
   const openSink = async (out: string): Promise<FileSink> =>
     isPrefix(out)
       ? (await import('../client/jobs/outputs-store.ts')).storeSink(out, user)
@@ -56,17 +57,14 @@ export function openHost(options: HostOptions): JobHost {
       (await import('../authoring/load-program.ts')).loadProgram(name, resolvePath, {
         signal,
         warn: user.warn,
-        tell: (text) => emit({ kind: 'note', text }),
+        tell,
       }),
     preparePython: async (program, earlier) =>
       (await import('./python-program.ts')).preparePython(program, earlier, user),
     readCommand: async (path) =>
       (await import('../engines/wasi/read-command.ts')).readCommand(resolvePath(path), path),
     linkScript: async (job) =>
-      (await import('../engines/python/script.ts')).scriptProgram(job, {
-        signal,
-        tell: (text) => emit({ kind: 'note', text }),
-      }),
+      (await import('../engines/python/script.ts')).scriptProgram(job, { signal, tell }),
     openDataSet: async (name) => (await import('./data-sets.ts')).dataSetInput(name, user),
     checkLaws: async (job, sandbox) => (await import('./laws.ts')).checkJobLaws(job, sandbox, user),
     checkSink: async (out) => void (await (isPrefix(out) ? openSink(out) : checkFolder(out))),

@@ -18,7 +18,8 @@ import {
 } from '../../api-schema/schemas.ts';
 import { plainText } from '../../base/text.ts';
 import { ClientError } from '../../program/error.ts';
-import { isTransient, malformed } from './error.ts';
+import { malformed } from './error.ts';
+import { isAway } from './retry.ts';
 import { type Asking, parseJson, type Request, type Transport, triesAfter } from './transport.ts';
 
 /** Maximum size of a JSON response, in bytes. */
@@ -66,7 +67,11 @@ export function responseOf<R extends RouteDeclaration>(
   value: unknown,
   url: string,
 ): JsonOf<R> {
-  return shaped(contentOf(route)[jsonType]!, value, url) as JsonOf<R>;
+  const read = contentOf(route)[jsonType]!.safeParse(value);
+  if (read.success) return read.data as JsonOf<R>;
+  const [issue] = read.error.issues;
+  const where = issue === undefined || issue.path.length === 0 ? 'it' : issue.path.join('.');
+  throw malformed(url, `${plainText(where, 80)}: ${plainText(issue?.message ?? '', 160)}`);
 }
 
 /** The schemas of a route's normal response, which is the one with the lowest status, by media type. */
@@ -121,19 +126,9 @@ export function download<R extends RouteDeclaration>(
   return transport.again((node) => node.bytes(request, bytesMax), asking);
 }
 
-/** Checks a value against a schema. @throws ClientError CLIENT_ANSWER_MALFORMED */
-function shaped<T>(schema: z.ZodType<T>, value: unknown, url: string): T {
-  const read = schema.safeParse(value);
-  if (read.success) return read.data;
-  const [issue] = read.error.issues;
-  const where = issue === undefined || issue.path.length === 0 ? 'it' : issue.path.join('.');
-  throw malformed(url, `${plainText(where, 80)}: ${plainText(issue?.message ?? '', 160)}`);
-}
-
 /** Throws a specific error if the server speaks another protocol version or is not a node at all. */
 export function refuseStrangers(value: unknown, url: string): void {
-  const protocol =
-    typeof value === 'object' && value !== null ? (value as { protocol?: unknown }).protocol : null;
+  const protocol: unknown = Object(value).protocol;
   if (protocol === protocolName) return;
   const [family] = protocolName.split('/');
   if (typeof protocol === 'string' && protocol.startsWith(`${family}/`))
@@ -218,9 +213,7 @@ export async function* jobEvents(
           reason: `the event stream closed ${eventTriesMax} times before the job ended`,
         });
     } catch (error) {
-      const silent = error instanceof ClientError && error.code === 'CLIENT_TIMEOUT';
-      if (tries + 1 >= triesAfter(error, eventTriesMax) || !(silent || isTransient(error)))
-        throw error;
+      if (tries + 1 >= triesAfter(error, eventTriesMax) || !isAway(error)) throw error;
     }
     await transport.pause(tries, signal);
   }

@@ -138,15 +138,12 @@ export function createTransport(options: TransportOptions, hasSpare = false): Tr
   const base = baseOf(options.url);
   if (options.token !== undefined && options.allowHttpToken !== true && leavesUnencrypted(base))
     throw new ClientError({ code: 'CLIENT_HTTP_TOKEN', url: base });
-  const send: Fetch = options.fetch ?? ((url, init) => fetch(url, init));
-  const answerMs = options.answerMs ?? answerMsDefault;
   const retries = options.retries ?? retriesDefault;
-  const closed = new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' });
   const shared: Shared = {
-    closed,
+    closed: new ClientError({ code: 'CLIENT_BROKEN_OFF', url: base, reason: 'closed' }),
     base,
-    send,
-    answerMs,
+    send: options.fetch ?? ((url, init) => fetch(url, init)),
+    answerMs: options.answerMs ?? answerMsDefault,
     token: options.token,
     extensionsMax: hasSpare ? 0 : extensionCountMax,
     answers: 0,
@@ -245,8 +242,6 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
   signal?.addEventListener('abort', follow, { once: true });
   const timeout = (ms: number, what: string): ClientError =>
     new ClientError({ code: 'CLIENT_TIMEOUT', url: base, ms, what });
-  const late = (ms: number, what: string): AwakeTimer =>
-    awakeTimer(ms, () => control.abort(timeout(ms, what)));
   const close = (): void => {
     signal?.removeEventListener('abort', follow);
     control.abort(shared.closed);
@@ -279,7 +274,7 @@ async function openAnswer(shared: Shared, request: Request): Promise<Answer> {
       status: response.status,
       type: (response.headers.get('content-type') ?? '').split(';')[0]!.trim().toLowerCase(),
       header: (name) => response.headers.get(name),
-      chunks: () => chunksOf(response, { base, request, control, answerMs: ms, late, close }),
+      chunks: () => chunksOf(response, { base, request, control, answerMs: ms, timeout, close }),
       close,
     };
     if (!response.ok && response.status !== request.expected) throw await refusal(answer, base);
@@ -329,35 +324,31 @@ type Reading = {
   readonly request: Request;
   readonly control: AbortController;
   readonly answerMs: number;
-  readonly late: (ms: number, what: string) => AwakeTimer;
+  readonly timeout: (ms: number, what: string) => ClientError;
   readonly close: () => void;
 };
 
 async function* chunksOf(
   response: Response,
-  { base, request, control, answerMs, late, close }: Reading,
+  { base, request, control, answerMs, timeout, close }: Reading,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const reader = response.body?.getReader();
   const idleMs = request.idleMs ?? answerMs;
   let received = 0;
   let elapsedMs = 0;
   try {
+    if (reader === undefined) return;
     for (;;) {
-      const timer = late(idleMs, 'the response stalled');
-      const next = reader === undefined ? null : abortable(reader.read(), control.signal);
-      const read = await next?.finally(timer.clear);
-      if (read === undefined) timer.clear();
-      if (read?.done !== false) return;
+      const timer = awakeTimer(idleMs, () =>
+        control.abort(timeout(idleMs, 'the response stalled')),
+      );
+      const read = await abortable(reader.read(), control.signal).finally(timer.clear);
+      if (read.done) return;
       received += read.value.length;
       elapsedMs += timer.elapsedMs();
       const minBytes = ((elapsedMs - 2 * answerMs) / 1_000) * bytesPerSecondMin;
       if (request.endless !== true && received < minBytes)
-        throw new ClientError({
-          code: 'CLIENT_TIMEOUT',
-          url: base,
-          ms: Math.round(elapsedMs),
-          what: `the response is too slow, ${received} bytes so far`,
-        });
+        throw timeout(Math.round(elapsedMs), `the response is too slow, ${received} bytes so far`);
       yield read.value;
     }
   } catch (error) {
@@ -369,16 +360,11 @@ async function* chunksOf(
 }
 
 async function readAll(answer: Answer, base: string, bytesMax: number): Promise<Uint8Array> {
-  const tooLarge = (): ClientError =>
-    new ClientError({ code: 'CLIENT_ANSWER_TOO_LARGE', url: base, bytesMax });
-  const length = Number(answer.header('content-length') ?? 0);
-  if (length > bytesMax) {
-    answer.close();
-    throw tooLarge();
-  }
-  const whole = await wholeWithin(answer.chunks(), bytesMax);
-  if (whole === null) throw tooLarge();
-  return whole;
+  const announcesTooMuch = Number(answer.header('content-length') ?? 0) > bytesMax;
+  if (announcesTooMuch) answer.close();
+  const whole = announcesTooMuch ? null : await wholeWithin(answer.chunks(), bytesMax);
+  if (whole !== null) return whole;
+  throw new ClientError({ code: 'CLIENT_ANSWER_TOO_LARGE', url: base, bytesMax });
 }
 
 /** The error for an unsuccessful response. */
@@ -429,21 +415,15 @@ function failureOf(error: unknown, signal: AbortSignal, url: string, otherwise?:
   if (signal.aborted) return signal.reason;
   // The fetch of Next.js throws this during a build, to render the page for each request instead.
   if (Object(error).digest === 'DYNAMIC_SERVER_USAGE') return error;
+  const failed = (
+    code: 'CLIENT_NOT_ANWANSI' | 'CLIENT_BROKEN_OFF' | 'CLIENT_UNREACHABLE',
+    reason: string,
+  ): ClientError => new ClientError({ code, url, reason }, { cause: error });
   const reason = plainText(innermost(error), 200);
   if (speaksNoHttp(error))
-    return new ClientError(
-      { code: 'CLIENT_NOT_ANWANSI', url, reason: `the response is not HTTP: ${reason}` },
-      { cause: error },
-    );
-  if (otherwise !== undefined)
-    return new ClientError(
-      { code: 'CLIENT_BROKEN_OFF', url, reason: `${otherwise} (${reason})` },
-      { cause: error },
-    );
-  return new ClientError(
-    { code: 'CLIENT_UNREACHABLE', url, reason: reason + originHint(url) },
-    { cause: error },
-  );
+    return failed('CLIENT_NOT_ANWANSI', `the response is not HTTP: ${reason}`);
+  if (otherwise !== undefined) return failed('CLIENT_BROKEN_OFF', `${otherwise} (${reason})`);
+  return failed('CLIENT_UNREACHABLE', reason + originHint(url));
 }
 
 /** A browser hides a node's refusal of the page's origin, so it looks like a failed connection. */

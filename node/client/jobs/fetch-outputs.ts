@@ -5,7 +5,7 @@ import type { Receipt } from '../../../protocol/receipt/job/receipt.ts';
 import { backoffMs, mapLimit, poll } from '../../base/async.ts';
 import { digestOf, type FileSink, type OutputFile } from '../../engines/outputs/files.ts';
 import { isWholeValue, keptFiles } from '../../program/kept-outputs.ts';
-import { isNotFound } from '../http/error.ts';
+import { nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
 
@@ -113,12 +113,9 @@ export function valueFetcher({
   const { signal } = retryPolicy;
   let until: number | null = null;
   const attempt = async (hash: Hex): Promise<Uint8Array | null | undefined> => {
-    try {
-      const value = await retryWhileDown(() => node.output(job, hash, { signal }), retryPolicy);
-      if (digestOf(value) === hash) return value;
-    } catch (error) {
-      if (!isNotFound(error)) throw error;
-    }
+    const ask = () => node.output(job, hash, { signal });
+    const value = await retryWhileDown(ask, retryPolicy).catch(nullIfNotFound);
+    if (value !== null && digestOf(value) === hash) return value;
     // All values share one waiting time, which starts at the first miss.
     until ??= performance.now() + lagMs;
     return performance.now() >= until ? null : undefined;

@@ -19,7 +19,7 @@ import type { Files, StoredPlace } from '../../base/interfaces.ts';
 import { plainText } from '../../base/text.ts';
 import { encodePlaces, type StoreCause } from '../../object-store/places.ts';
 import { ClientError } from '../../program/error.ts';
-import { type FateSource, provedFate, provedValue } from '../accounts/fate.ts';
+import { provedFate, provedValue } from '../accounts/fate.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, malformed, nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
@@ -157,11 +157,8 @@ export async function remoteGateway(
   });
   const placed = new Set<string>();
   let rules = status.rules;
-  const source = (signal: AbortSignal): FateSource => ({
-    node: client,
-    genesis,
-    retrier: { ...retryPolicy, signal },
-  });
+  const retrier = (signal: AbortSignal): Retrier => ({ ...retryPolicy, signal });
+  const source = (signal: AbortSignal) => ({ node: client, genesis, retrier: retrier(signal) });
   return {
     genesis,
     network,
@@ -171,7 +168,7 @@ export async function remoteGateway(
     seats: status.seats,
     anchor: async (signal, isResubmission) => {
       const basis = { genesis, status: await client.status({ signal }), isResubmission };
-      const now = await awaitChainTime(client, basis, { ...retryPolicy, signal });
+      const now = await awaitChainTime(client, basis, retrier(signal));
       const { final, leastFee, backlogMs } = now;
       rules = Math.max(rules, now.rules);
       const { height, hash, timeMs } = final;
@@ -206,17 +203,18 @@ export async function remoteGateway(
       const view = await client.job(hex(job), { signal }).catch(nullIfUnknown);
       return view === null ? null : seenJob(view);
     },
-    sightings: (job, signal) => sightings(client, hex(job), { ...retryPolicy, signal }),
+    sightings: async function* (job, signal) {
+      const open = () => client.events(hex(job), { signal });
+      for await (const event of retryStreamWhileDown(open, retrier(signal)))
+        yield seenJob(event.job);
+    },
     pulse: async (signal) => {
       const { final, heard, seats, quorum } = await client.status({ signal });
       return { height: final.height, timeMs: final.timeMs, heard, seats, quorum };
     },
     record: async (job, signal) => {
       const key = stateKeys.job(job);
-      const entry = await retryWhileDown(() => client.state(key, { signal }), {
-        ...retryPolicy,
-        signal,
-      });
+      const entry = await retryWhileDown(() => client.state(key, { signal }), retrier(signal));
       if (!sameBytes(unhex(entry.key) ?? key, key) || entry.value === null) return null;
       const record = tryDecode(recordCodec, unhex(entry.value)!);
       if (record === null) throw malformed(client.url, 'its record of the job cannot be decoded');
@@ -229,7 +227,7 @@ export async function remoteGateway(
     provedFate: ({ job: { submitter: account, nonce, includeByMs: latestMs } }, signal) =>
       provedFate(source(signal), { account, nonce, latestMs }),
     receipt: (job, signal) =>
-      retryWhileDown(() => client.receipt(hex(job), { signal }), { ...retryPolicy, signal }),
+      retryWhileDown(() => client.receipt(hex(job), { signal }), retrier(signal)),
   };
 }
 
@@ -267,15 +265,6 @@ export function seenJob(view: JobView): JobSnapshot {
 /** Whether a job has ended: settled, failed, expired or voided. */
 export function isEnd({ state }: Pick<JobView, 'state'>): boolean {
   return (jobStates.slice(2) as readonly string[]).includes(state);
-}
-
-async function* sightings(
-  client: Client,
-  job: string,
-  retryPolicy: Retrier,
-): AsyncGenerator<JobSnapshot, void, undefined> {
-  const open = () => client.events(job, { signal: retryPolicy.signal });
-  for await (const { job: view } of retryStreamWhileDown(open, retryPolicy)) yield seenJob(view);
 }
 
 function nullIfUnknown(error: unknown): null {

@@ -18,7 +18,7 @@ import { divide } from '../../../protocol/table/parts/division.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { confidenceSentences } from '../../verifier/confidence.ts';
-import { ApiError, nullIfFailed } from '../http/error.ts';
+import { nullIfCode, nullIfFailed } from '../http/error.ts';
 import { call } from '../http/json-request.ts';
 import { transportOf } from '../http/transport.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
@@ -48,11 +48,8 @@ export async function transitionSplit(
   number: number,
 ): Promise<TransitionSplit> {
   const { record, receipt } = await provedRecord(session, table, number);
-  const { jobs, caveat } = await jobsOf(session, table, record).catch((error: unknown) => {
-    if (error instanceof ApiError && error.code === 'HISTORY_NOT_KEPT')
-      return { jobs: [], caveat: caveats.pruned };
-    throw error;
-  });
+  const found = await jobsOf(session, table, record).catch(nullIfCode('HISTORY_NOT_KEPT'));
+  const { jobs, caveat } = found ?? { jobs: [], caveat: caveats.pruned };
   const { lossExponent, adversary, root, outcome } = record;
   const history = stateProofCodec.decode(stateProofIn(receipt));
   const terms = { lossExponent, adversary, rules: history.version, subject: 'the root' };
