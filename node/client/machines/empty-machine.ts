@@ -5,6 +5,7 @@ import type { EntryView } from '../../api-schema/schemas.ts';
 import { awakeTimer, poll } from '../../base/async.ts';
 import { MachineError } from '../../program/machine.ts';
 import type { Client } from '../http/http.ts';
+import { packed } from './outbox.ts';
 
 /** Longer than a turn that takes twelve waves. */
 const turnMsMax = 240_000;
@@ -50,18 +51,8 @@ export async function emptyMachine(
 
 /** Groups the keys of entries so that the capabilities of each group fit into one answer. */
 function groupsOf(entries: readonly EntryView[]): readonly (readonly string[])[] {
-  const groups: string[][] = [];
-  let held = 0;
-  for (const { key, capabilities } of entries) {
-    const own = capabilities.filter(({ use }) => use !== 'many').length;
-    const last = groups.at(-1);
-    const fits =
-      last !== undefined &&
-      last.length < deletedKeyCountMax &&
-      held + own <= valueCapabilityCountMax;
-    if (fits) last.push(key);
-    else groups.push([key]);
-    held = fits ? held + own : own;
-  }
-  return groups;
+  const heldCount = ({ capabilities }: EntryView): number =>
+    capabilities.filter(({ use }) => use !== 'many').length;
+  const groups = packed(entries, deletedKeyCountMax, valueCapabilityCountMax, heldCount);
+  return groups.map((group) => group.map(({ key }) => key));
 }

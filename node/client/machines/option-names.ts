@@ -13,50 +13,37 @@ const sending: OptionNames<SendOptions> = {
   asked: true,
 };
 const giving: OptionNames<GiveOptions> = { methods: true, forMs: true, isInvitation: true };
+const creating = { lossExponent: true, tokens: true } as const;
+const inviting = { methods: true, forMs: true, before: true } as const;
 const listening: OptionNames<ListenOptions> = { hasChanged: true, count: true, trouble: true };
 
 const refused: readonly Safeguard[] = [...accountSafeguards, 'id', 'budget', 'tokens'];
 
+/** @param optionsAt - The index of the options among the method's arguments. Later arguments are dropped. */
+function checked<Args extends unknown[], Result>(
+  name: keyof MachineAccount,
+  method: (...args: Args) => Promise<Result>,
+  optionsAt: number,
+  known: Readonly<Record<string, true>>,
+  safeguards: readonly Safeguard[] = [],
+): (...args: Args) => Promise<Result> {
+  return async (...args) => {
+    checkOptions(`account.${name}`, args[optionsAt], known, safeguards);
+    return method(...(args.slice(0, optionsAt + 1) as Args));
+  };
+}
+
 export function withCheckedOptions(account: MachineAccount): MachineAccount {
   return {
     ...account,
-    create: async (name, program, options) => {
-      const known = { lossExponent: true, tokens: true } as const;
-      checkOptions('account.create', options, known, [...refused, 'lossExponent']);
-      return account.create(name, program, options);
-    },
-    send: async (name, method, value, options) => {
-      checkOptions('account.send', options, sending, refused);
-      return account.send(name, method, value, options);
-    },
-    ask: async (name, method, value, options) => {
-      checkOptions('account.ask', options, asking);
-      return account.ask(name, method, value, options);
-    },
-    give: async (name, to, options) => {
-      checkOptions('account.give', options, giving, refused);
-      return account.give(name, to, options);
-    },
-    invite: async (name, options) => {
-      const known = { methods: true, forMs: true, before: true } as const;
-      checkOptions('account.invite', options, known, refused);
-      return account.invite(name, options);
-    },
-    upgrade: async (name, program, options?: unknown) => {
-      checkOptions('account.upgrade', options, {}, refused);
-      return account.upgrade(name, program);
-    },
-    delete: async (name, options?: unknown) => {
-      checkOptions('account.delete', options, {}, refused);
-      return account.delete(name);
-    },
-    revoke: async (name, from, options?: unknown) => {
-      checkOptions('account.revoke', options, {}, refused);
-      return account.revoke(name, from);
-    },
-    listen: async (name, adapter, options) => {
-      checkOptions('account.listen', options, listening);
-      return account.listen(name, adapter, options);
-    },
+    create: checked('create', account.create, 2, creating, [...refused, 'lossExponent']),
+    send: checked('send', account.send, 3, sending, refused),
+    ask: checked('ask', account.ask, 3, asking),
+    give: checked('give', account.give, 2, giving, refused),
+    invite: checked('invite', account.invite, 1, inviting, refused),
+    upgrade: checked('upgrade', account.upgrade, 2, {}, refused),
+    delete: checked('delete', account.delete, 1, {}, refused),
+    revoke: checked('revoke', account.revoke, 2, {}, refused),
+    listen: checked('listen', account.listen, 2, listening),
   };
 }

@@ -101,6 +101,8 @@ export function openOutbox(
       );
   };
   const waiting: Outgoing[] = [];
+  const sendWaiting = (): void =>
+    packed(waiting.splice(0), joinedCountMax, joinedBytesMax, bytesOf).forEach(sendTogether);
   return {
     read,
     update: (update) => order([update]),
@@ -111,27 +113,33 @@ export function openOutbox(
         ? order([update], answer, needsProof)
         : new Promise((resolve) => {
             if (waiting.push({ update, answer, needsProof, resolve }) === 1)
-              void immediate().then(() => groupsOf(waiting.splice(0)).forEach(sendTogether));
+              void immediate().then(sendWaiting);
           }),
   };
 }
 
-/** Packs the updates, in order, into as few transactions as possible. */
-function groupsOf(waiting: readonly Outgoing[]): readonly (readonly Outgoing[])[] {
-  const groups: Outgoing[][] = [];
-  let bytes = 0;
-  for (const one of waiting) {
-    const { sends, uses } = one.update;
-    const own = sends.reduce(
-      (sum, message) => sum + messageCodec.encode(message).length,
-      partBytesMax * (1 + uses.length),
-    );
+/** An upper bound on the bytes that an update adds to a transaction. */
+function bytesOf({ update: { sends, uses } }: Outgoing): number {
+  const messageBytes = sends.reduce((sum, message) => sum + messageCodec.encode(message).length, 0);
+  return partBytesMax * (1 + uses.length) + messageBytes;
+}
+
+/** Divides items, in order, into groups within both limits. An item that is too large stays alone. */
+export function packed<T>(
+  items: readonly T[],
+  countMax: number,
+  sizeMax: number,
+  sizeOf: (item: T) => number,
+): readonly (readonly T[])[] {
+  const groups: T[][] = [];
+  let size = 0;
+  for (const item of items) {
+    const own = sizeOf(item);
     const last = groups.at(-1);
-    const fits =
-      last !== undefined && last.length < joinedCountMax && bytes + own <= joinedBytesMax;
-    if (fits) last.push(one);
-    else groups.push([one]);
-    bytes = fits ? bytes + own : own;
+    const fits = last !== undefined && last.length < countMax && size + own <= sizeMax;
+    if (fits) last.push(item);
+    else groups.push([item]);
+    size = fits ? size + own : own;
   }
   return groups;
 }

@@ -3,9 +3,8 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { nextSerialOf, taskKeys } from '../../../protocol/ledger/tasks/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import type { Message } from '../../../protocol/machine/value.ts';
-import { ClientError } from '../../program/error.ts';
 import { MachineError, serialOf } from '../../program/machine.ts';
-import { ApiError } from '../http/error.ts';
+import { nullIfFailed } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
 import { type AskDeps, type AskedAnswer, askMachine } from './ask.ts';
 import { sharing } from './outbox.ts';
@@ -76,12 +75,7 @@ export function openReader(node: Client, signal: AbortSignal): MachineReader {
     saw: (key) => {
       seen.serial = Math.max(seen.serial, serialOf(key));
     },
-    attempt: (message, parts) =>
-      attempt(message, parts).catch((error: unknown) => {
-        // For example, the node lacks the program or is down. Fall back to sending, which waits for the
-        // node.
-        if (error instanceof ApiError || error instanceof ClientError) return null;
-        throw error;
-      }),
+    // For example, the node lacks the program or is down. Fall back to sending, which waits for the node.
+    attempt: (message, parts) => attempt(message, parts).catch(nullIfFailed(undefined)),
   };
 }
