@@ -11,7 +11,7 @@ import {
   type FoldOutcome,
 } from '../../protocol/receipt/job/audit.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
-import type { CallOutcome, Executor, LocalSandbox } from '../base/interfaces.ts';
+import type { CallOutcome, LocalSandbox } from '../base/interfaces.ts';
 
 export type SettledReceipt = {
   readonly audit: Audit;
@@ -60,21 +60,6 @@ export async function foldWork(
   onFailure: (reason: string) => void = () => {},
 ): Promise<FoldOutcome> {
   if (work === null) return { kind: 'not-run', because: 'there is nothing to fold' };
-  const programPath = await files.write(work.program);
-  try {
-    return await foldAndRender(work, programPath, executor, signal, onFailure);
-  } finally {
-    await files.remove(programPath);
-  }
-}
-
-async function foldAndRender(
-  work: NonNullable<Audit['work']>,
-  programPath: string,
-  executor: Executor,
-  signal: AbortSignal,
-  onFailure: (reason: string) => void,
-): Promise<FoldOutcome> {
   const { rewriter = largeRewriterVersion, parameters, values, fuel } = work;
   const { combine, fold } = fuel;
   const unrenderable = (
@@ -84,13 +69,18 @@ async function foldAndRender(
     onFailure(failed.reason);
     return { kind: 'unrenderable', step, class: failed.class, limit: failed.fuel };
   };
-  const admitted = await executor.admit?.(programPath, rewriter, signal);
-  if (admitted?.kind === 'local') return { kind: 'not-run', because: admitted.reason };
-  const folded = await executor.fold(programPath, values, { combine, fold }, signal);
-  if (folded.kind === 'local') return { kind: 'not-run', because: folded.reason };
-  if (folded.kind === 'failed') return unrenderable('fold', folded);
-  const shown = await executor.render(programPath, parameters, folded.value, fuel.render, signal);
-  if (shown.kind === 'local') return { kind: 'not-run', because: shown.reason };
-  if (shown.kind === 'failed') return unrenderable('render', shown);
-  return { kind: 'rendered', result: shown.value };
+  const programPath = await files.write(work.program);
+  try {
+    const admitted = await executor.admit?.(programPath, rewriter, signal);
+    if (admitted?.kind === 'local') return { kind: 'not-run', because: admitted.reason };
+    const folded = await executor.fold(programPath, values, { combine, fold }, signal);
+    if (folded.kind === 'local') return { kind: 'not-run', because: folded.reason };
+    if (folded.kind === 'failed') return unrenderable('fold', folded);
+    const shown = await executor.render(programPath, parameters, folded.value, fuel.render, signal);
+    if (shown.kind === 'local') return { kind: 'not-run', because: shown.reason };
+    if (shown.kind === 'failed') return unrenderable('render', shown);
+    return { kind: 'rendered', result: shown.value };
+  } finally {
+    await files.remove(programPath);
+  }
 }

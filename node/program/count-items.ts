@@ -6,19 +6,19 @@ import type { SandboxedProgram } from './program.ts';
 /** Default fuel limit for measuring an item. Combines and rendering use a job's minimum limit. */
 export const measureFuel = 2n ** 33n;
 
+type CountedProgram = Pick<SandboxedProgram, 'programPath' | 'parameters' | 'signal'> & {
+  readonly executor: Pick<SandboxedProgram['executor'], 'count'>;
+};
+
 /**
  * The number of items that a program generates from its parameters.
  * @throws ClientError COUNT_FAILED, COUNT_OUT_OF_RANGE
  */
-export async function countItems({
-  executor,
-  programPath,
-  parameters,
-  signal,
-}: Pick<SandboxedProgram, 'programPath' | 'parameters' | 'signal'> & {
-  readonly executor: Pick<SandboxedProgram['executor'], 'count'>;
-}): Promise<number> {
-  const counted = await executor.count(programPath, parameters, signal, measureFuel);
+export async function countItems(
+  { executor, programPath, parameters, signal }: CountedProgram,
+  fuel = measureFuel,
+): Promise<number> {
+  const counted = await executor.count(programPath, parameters, signal, fuel);
   if (counted.kind !== 'ok')
     throw new ClientError({
       code: 'COUNT_FAILED',

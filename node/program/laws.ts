@@ -67,10 +67,8 @@ export function agrees(law: LawName, operands: readonly Origin[], draw: Stream):
 
 /** Whether a statement only uses items of the job, each once, as a fold of the job would. */
 export function isOfJob({ operands }: Pick<Statement, 'operands'>): boolean {
-  const items = operands.map(jobItems);
-  if (items.includes(null)) return false;
-  const all = items.flatMap((some) => some ?? []);
-  return new Set(all).size === all.length;
+  const items = operands.flatMap(jobItems);
+  return !items.includes(null) && new Set(items).size === items.length;
 }
 
 /** Combines from left to right. */
@@ -107,7 +105,7 @@ function pruned(tree: Tree, place: number): Tree | null {
 export function withoutOperand(statement: Statement, place: number): Statement | null {
   const left = pruned(statement.left, place);
   const right = pruned(statement.right, place);
-  if (left === null || right === null || sameTree(left, right)) return null;
+  if (left === null || right === null || formula(left) === formula(right)) return null;
   const operands = statement.operands.filter((_, at) => at !== place);
   return named({ ...statement, operands, left, right });
 }
@@ -139,11 +137,6 @@ export function plainStatements({ law, operands, left, right }: Statement): Stat
     for (const b of some)
       for (const c of some) if (a !== b && b !== c && a !== c) found.push(associates(a, b, c));
   return found;
-}
-
-function sameTree(a: Tree, b: Tree): boolean {
-  if (typeof a === 'number' || typeof b === 'number') return a === b;
-  return sameTree(a[0], b[0]) && sameTree(a[1], b[1]);
 }
 
 /** Replaces the law by commutativity or associativity if the statement only shows that. */
@@ -255,17 +248,10 @@ export function originKey(origin: Origin): string {
   }
 }
 
-/** The items that a value is combined from; null if it contains anything else. */
-export function jobItems(origin: Origin): readonly number[] | null {
-  if (origin.kind === 'item') return [origin.index];
-  if (origin.kind !== 'fold') return null;
-  const items: number[] = [];
-  for (const part of origin.parts) {
-    const some = jobItems(part);
-    if (some === null) return null;
-    items.push(...some);
-  }
-  return items;
+/** The items that a value is combined from, with null for each part that is anything else. */
+function jobItems(origin: Origin): readonly (number | null)[] {
+  if (origin.kind === 'fold') return origin.parts.flatMap(jobItems);
+  return [origin.kind === 'item' ? origin.index : null];
 }
 
 /**
@@ -336,11 +322,10 @@ function simplerBytes(bytes: Uint8Array): Uint8Array[] {
     return copy;
   };
   const half = used.length >> 1;
-  const groups = [used, used.slice(half), used.slice(0, half), ...used.slice(0, 32).map(one)];
+  const singles = used.slice(0, 32).map((place) => [place]);
+  const groups = [used, used.slice(half), used.slice(0, half), ...singles];
   return groups.filter((places) => places.length > 0).map(without);
 }
-
-const one = (place: number): number[] => [place];
 
 const wordPattern = /-?\d+(?:\.\d+)?(?:[eE][-+]?\d+)?|[A-Za-z]+/g;
 

@@ -1,4 +1,5 @@
 /** Measures a job: runs a few items, then combines and renders their values. */
+import { minBigInt } from '../../protocol/big-integers.ts';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
 import { fuelCallMax, slowItemMsMax } from '../../protocol/params.ts';
 import type { FailureClass, Files, ItemSource, LocalFailureClass } from '../base/interfaces.ts';
@@ -167,8 +168,7 @@ export async function measureJob(
 function tightLimit(items: readonly MeasuredItem[]): bigint {
   if (items.length === 0) return measureFuel;
   const wanted = items.map((item) => (item.class === null ? 2n * item.fuel : item.fuel));
-  const most = wanted.sort(ascending).at(-1)!;
-  return most < fuelCallMax ? most : fuelCallMax;
+  return minBigInt(wanted.sort(ascending).at(-1)!, fuelCallMax);
 }
 
 /** Selects the items to measure. */
@@ -195,7 +195,7 @@ export function evenIndices(count: number, wanted: number): readonly number[] {
 /** Raises the limit to four times what an item used, if that is higher, up to `measureFuel`. */
 function nextLimit(firstLimit: bigint, fuel: bigint): bigint {
   const wide = 4n * fuel;
-  return wide < firstLimit ? firstLimit : wide < measureFuel ? wide : measureFuel;
+  return wide < firstLimit ? firstLimit : minBigInt(wide, measureFuel);
 }
 
 type OneItem =
@@ -253,12 +253,8 @@ async function measureEncoded(
 
 /** Searches the failing item with the lowest index for the lines that make it fail. */
 async function findLines(sandboxed: SandboxedProgram, items: JobItems, measured: MeasuredItem[]) {
-  const failing = measured.filter((item) => item.class !== null);
-  const lowest = failing.reduce<MeasuredItem | null>(
-    (least, item) => (least === null || item.index < least.index ? item : least),
-    null,
-  );
-  if (lowest === null) return;
+  const lowest = measured.toSorted((a, b) => a.index - b.index).find((item) => item.class !== null);
+  if (lowest === undefined) return;
   const lines = await linesOf(sandboxed, items, lowest);
   measured[measured.indexOf(lowest)] = { ...lowest, lines };
 }

@@ -5,13 +5,16 @@ import { constants } from 'node:fs';
 import { open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { nullIfError } from '../../../../protocol/errors.ts';
 import { type Cid, formatCid, parseCid } from '../../../../protocol/merkle/cid.ts';
 import { listRoot } from '../../../../protocol/merkle/list.ts';
-import { costTableVersion, itemCountMax, rewriterVersion } from '../../../../protocol/params.ts';
+import { costTableVersion, rewriterVersion } from '../../../../protocol/params.ts';
 import { nativeSha256 } from '../../../base/crypto.ts';
 import { makeFolder } from '../../../base/folders.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
+import { countItems } from '../../../program/count-items.ts';
+import { ClientError } from '../../../program/error.ts';
 import type { InputOf, JobInput } from '../../../program/input.ts';
 import type { Program, SandboxedProgram } from '../../../program/program.ts';
 import { trackedFiles } from '../../../program/tracked-files.ts';
@@ -296,19 +299,10 @@ async function firstItems(
   return { items, parameters: read.parameters };
 }
 
-async function generatedItems({
-  executor,
-  programPath,
-  parameters,
-  signal,
-}: SandboxedProgram): Promise<Items | null> {
-  const { callFuel } = quickBounds;
-  const counted = await executor.count(programPath, parameters, signal, callFuel);
-  if (counted.kind !== 'ok') return null;
-  const { buffer, byteOffset } = counted.value;
-  const items = new DataView(buffer, byteOffset, 8).getBigUint64(0);
-  if (items < 1n || items > BigInt(itemCountMax)) return null;
-  const count = Number(items);
+async function generatedItems(subject: SandboxedProgram): Promise<Items | null> {
+  const nullIfUncounted = nullIfError(ClientError, 'COUNT_FAILED', 'COUNT_OUT_OF_RANGE');
+  const count = await countItems(subject, quickBounds.callFuel).catch(nullIfUncounted);
+  if (count === null) return null;
   const places = [...new Set([0, count >> 1, count - 1])].sort((a, b) => a - b);
   return { ...noItems, count, places };
 }

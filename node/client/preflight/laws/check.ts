@@ -433,8 +433,9 @@ async function smallest(
     return exampleOf(work, { statement, left, right });
   const { cut } = subject.program.manifest;
   const bytes = new Map<number, Uint8Array | null>();
-  for (const operand of statement.operands.flatMap(itemsIn))
-    if (!bytes.has(operand)) bytes.set(operand, await items.bytes(operand));
+  for (const node of statement.operands.flatMap(originNodes))
+    if (node.kind === 'item' && !bytes.has(node.index))
+      bytes.set(node.index, await items.bytes(node.index));
   // Candidates that cannot be run are skipped. Shrinking stops after several of them.
   const tryJudge = (one: Statement): Promise<StatementOutcome> =>
     bench.judge(one).catch((error: unknown) => {
@@ -487,10 +488,7 @@ async function exampleOf(
     const made = await bench.make(operand).catch(unrunnable);
     const value = known?.[place];
     const isKnown = made.kind === 'unrun' && value !== undefined;
-    return {
-      origin: originNodes(operand, nativeSha256),
-      value: side(isKnown ? { kind: 'value', value } : made),
-    };
+    return { origin: originNodes(operand), value: side(isKnown ? { kind: 'value', value } : made) };
   });
   const example: Example = {
     law: statement.law,
@@ -501,17 +499,4 @@ async function exampleOf(
     rightValue: side(right),
   };
   return { example, values };
-}
-
-function itemsIn(origin: Origin): number[] {
-  switch (origin.kind) {
-    case 'item':
-      return [origin.index];
-    case 'fold':
-      return origin.parts.flatMap(itemsIn);
-    case 'doubled':
-      return itemsIn(origin.part);
-    default:
-      return [];
-  }
 }

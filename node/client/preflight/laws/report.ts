@@ -20,6 +20,7 @@ import {
 import { isPlan } from '../../../../protocol/execution/evaluate.ts';
 import { type Cid, isCid } from '../../../../protocol/merkle/cid.ts';
 import { cidBytes, digestBytes, itemBytesMax, itemCountMax } from '../../../../protocol/params.ts';
+import { nativeSha256 } from '../../../base/crypto.ts';
 import { nameBlob } from '../../../base/name-blob.ts';
 import {
   combineLaws,
@@ -254,24 +255,19 @@ function isOrigin(nodes: readonly OriginNode[]): boolean {
   return depth === 1;
 }
 
-/** The steps of an origin. `sha256` identifies generated items that are too large. */
-export function originNodes(
-  origin: Origin,
-  sha256: (bytes: Uint8Array) => Uint8Array,
-): OriginNode[] {
+/** The steps of an origin. Generated items that are too large are identified by their SHA-256. */
+export function originNodes(origin: Origin): OriginNode[] {
   switch (origin.kind) {
     case 'made': {
       const { bytes } = origin;
       return bytes.length <= madeBytesMax
         ? [{ kind: 'made', bytes }]
-        : [{ kind: 'large', bytes: bytes.length, hash: sha256(bytes) }];
+        : [{ kind: 'large', bytes: bytes.length, hash: nativeSha256(bytes) }];
     }
-    case 'fold': {
-      const parts = origin.parts.flatMap((part) => originNodes(part, sha256));
-      return [...parts, { kind: 'fold', parts: origin.parts.length }];
-    }
+    case 'fold':
+      return [...origin.parts.flatMap(originNodes), { kind: 'fold', parts: origin.parts.length }];
     case 'doubled':
-      return [...originNodes(origin.part, sha256), { kind: 'doubled', times: origin.times }];
+      return [...originNodes(origin.part), { kind: 'doubled', times: origin.times }];
     default:
       return [origin];
   }

@@ -23,10 +23,8 @@ export function smallerStatements(
   itemBytes: ItemBytes,
 ): Statement[] {
   const { operands } = statement;
-  const fewer = operands.flatMap((_, place) => {
-    const smaller = operands.length > 2 ? withoutOperand(statement, place) : null;
-    return smaller === null ? [] : [smaller];
-  });
+  const droppable = operands.length > 2 ? operands : [];
+  const fewer = droppable.flatMap((_, place) => withoutOperand(statement, place) ?? []);
   const simpler = operands.flatMap((operand, place) =>
     simplerOrigins(operand, cut, itemBytes).map((origin) => ({
       ...statement,
@@ -182,24 +180,16 @@ export function openWork(subject: SandboxedProgram, items: Items, bounds: CheckB
  * it.
  */
 function abortingOnFailures(bench: LawRunner, tally: Tally): LawRunner {
-  const countFailure = <T extends { readonly kind: string }>(result: T, reason: string): T => {
+  const counted = <T extends { readonly kind: string; readonly reason?: string }>(result: T): T => {
+    if (result.kind !== 'unrun' && result.kind !== 'local') return result;
     tally.unrun += 1;
-    if (tally.unrun >= unrunMax) throw new Unrunnable(reason);
+    if (tally.unrun >= unrunMax) throw new Unrunnable(result.reason);
     return result;
   };
   return {
-    make: async (origin) => {
-      const made = await bench.make(origin);
-      return made.kind === 'unrun' ? countFailure(made, made.reason) : made;
-    },
-    judge: async (statement) => {
-      const held = await bench.judge(statement);
-      return held.kind === 'unrun' ? countFailure(held, held.reason) : held;
-    },
-    subtask: async (indices, plan) => {
-      const outcome = await bench.subtask(indices, plan);
-      return outcome.kind === 'local' ? countFailure(outcome, outcome.reason) : outcome;
-    },
+    make: async (origin) => counted(await bench.make(origin)),
+    judge: async (statement) => counted(await bench.judge(statement)),
+    subtask: async (indices, plan) => counted(await bench.subtask(indices, plan)),
     spent: bench.spent,
   };
 }

@@ -2,7 +2,6 @@
 import { isUtf8 } from 'node:buffer';
 import { hex } from '../../../../protocol/bytes.ts';
 import { formatCid } from '../../../../protocol/merkle/cid.ts';
-import { nativeSha256 } from '../../../base/crypto.ts';
 import { formula, type LawName, lawNames, lawTexts, letter } from '../../../program/laws.ts';
 import type { SandboxedProgram } from '../../../program/program.ts';
 import { shownBytes } from '../../../program/shown-bytes.ts';
@@ -273,7 +272,7 @@ export function describeOrigin(nodes: readonly OriginNode[]): string {
 /** Describes a failed origin, in one line. */
 export function refusedText({ origin, made }: FailedOrigin): string {
   const said = made.said === undefined ? '' : ` (${made.said})`;
-  return `${describeOrigin(originNodes(origin, nativeSha256))}: ${made.class}${said}`;
+  return `${describeOrigin(originNodes(origin))}: ${made.class}${said}`;
 }
 
 /** The report as JSON. */

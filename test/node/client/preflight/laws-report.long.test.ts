@@ -279,7 +279,7 @@ const reports = fc
       const other: Origin = isOneSided
         ? { kind: 'item', index: count + index }
         : { kind: 'made', bytes: new Uint8Array(600) };
-      const origin = originNodes({ kind: 'fold', parts: [item, other] }, nativeSha256);
+      const origin = originNodes({ kind: 'fold', parts: [item, other] });
       return { origin, value: one };
     });
     const left = treeNodes(drawnTree(count, draw));
