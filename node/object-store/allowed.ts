@@ -2,8 +2,7 @@
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { bareDigits } from '../base/saved-text.ts';
-import type { StoreAccess } from './access.ts';
-import { defaultRetryPolicy } from './access.ts';
+import { defaultRetryPolicy, type StoreAccess } from './access.ts';
 import { fileKeys } from './credentials.ts';
 import { StoreError } from './error.ts';
 import {
@@ -111,7 +110,7 @@ export function prefixAddress(prefix: ObjectName, endpoint: string | null, regio
   const { origin, bucket, segments } = prefix;
   const path = segments.map((segment) => `${escaped(segment)}/`).join('');
   if (endpoint === null)
-    return (bucket === null ? `${origin}/` : bucketAddress(bucket, null, region)) + path;
+    return (bucket === null ? `${origin}/` : bucketAddress(bucket, region)) + path;
   const { origin: server, pathname } = new URL(endpoint);
   const given = pathname.replace(/(?<!\/)\/*$/, '/');
   const rest = bucket === null ? path : `${bucket}/${path}`;

@@ -1,8 +1,7 @@
 /** The S3 and HTTPS client for commands: lists, reads and writes the objects that the user names. */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import type { StoreRetryPolicy } from './access.ts';
-import { defaultRetryPolicy } from './access.ts';
+import { defaultRetryPolicy, type StoreRetryPolicy } from './access.ts';
 import { prefixAddress, type StoreAccess } from './allowed.ts';
 import type { StoreEnvironment } from './credentials.ts';
 import { EmptyPrefixError, isInaccessible, StoreError } from './error.ts';

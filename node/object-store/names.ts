@@ -1,4 +1,5 @@
 /** Object names: which ones seats accept, and how a name maps to an address in a store. */
+import { tryOrNull } from '../../protocol/errors.ts';
 import { StoreError } from './error.ts';
 import { urlBytesMax } from './places.ts';
 
@@ -28,12 +29,8 @@ export function parseName(url: string): ObjectName | null {
   }
   const origin = /[@\\?#\s]/.test(host) ? undefined : URL.parse(`${scheme}://${host}`)?.origin;
   if (origin === undefined) return null;
-  try {
-    const segments = path.replace(/[?#].*/s, '').split('/');
-    return { origin, bucket: null, segments: segments.map(decodeURIComponent) };
-  } catch {
-    return null;
-  }
+  const encoded = path.replace(/[?#].*/s, '').split('/');
+  return tryOrNull(() => ({ origin, bucket: null, segments: encoded.map(decodeURIComponent) }));
 }
 
 /** @throws StoreError OBJECT_NAME */
@@ -79,12 +76,8 @@ export function escaped(text: string): string {
 
 export const defaultRegion = 'us-east-1';
 
-/**
- * The address of a bucket, with a trailing slash.
- * @param endpoint - The server; null for Amazon's.
- */
-export function bucketAddress(bucket: string, endpoint: string | null, region: string): string {
-  if (endpoint !== null) return `${endpoint.replace(/(?<!\/)\/+$/, '')}/${bucket}/`;
+/** The address of a bucket on Amazon's servers, with a trailing slash. */
+export function bucketAddress(bucket: string, region: string): string {
   const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
   // Amazon's certificates cover only one label before the host.
   return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}/` : `https://${host}/${bucket}/`;

@@ -199,8 +199,6 @@ function denial(code: string, isSigned: boolean): string {
 type StoreRetries = {
   /** The delay before the next attempt. @throws StoreError if no attempts remain; the signal's reason */
   readonly delayMs: (error: unknown) => number;
-  /** Waits for that delay. */
-  readonly after: (error: unknown) => Promise<void>;
   /** Resets the failure count, because data has arrived. */
   readonly reset: () => void;
 };
@@ -228,7 +226,6 @@ function retries({ url, address, retryPolicy }: StoreTarget, signal: AbortSignal
   };
   return {
     delayMs,
-    after: async (error) => wait(delayMs(error), signal),
     reset: () => {
       [failures, silences] = [0, 0];
     },
@@ -265,7 +262,7 @@ export async function* readRange(
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const { url } = target;
-  const { after, reset } = retries(target, signal);
+  const { delayMs, reset } = retries(target, signal);
   for (let at = start; at < end; ) {
     let response: IncomingMessage | undefined;
     try {
@@ -290,7 +287,7 @@ export async function* readRange(
       }
       if (at < end) throw new TransientFailure('its answer ended early');
     } catch (error) {
-      await after(error);
+      await wait(delayMs(error), signal);
     } finally {
       response?.destroy();
     }

@@ -21,7 +21,7 @@ import { promisify } from 'node:util';
 import { zstdDecompress } from 'node:zlib';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { itemBytesMax } from '../../protocol/params.ts';
-import { type Semaphore, semaphore } from '../base/async.ts';
+import { type Limit, limit } from '../base/async.ts';
 import type {
   Executor,
   ItemSource,
@@ -56,7 +56,7 @@ const skippedMax = 16 * 1024 * 1024;
  * `unavailable`, with the object name and the cause as its reason.
  */
 export function withStores<E extends Executor>(executor: E, use: StoreUse): E {
-  const requests = semaphore(requestCountMax);
+  const requests = limit(requestCountMax);
   const runNext = async (runs: readonly SubtaskRun[], signal: AbortSignal) =>
     executor.runSubtasks?.(runs, signal) ?? [await executor.runSubtask(runs[0]!, signal)];
   const runSubtasks = async (all: readonly SubtaskRun[], signal: AbortSignal) => {
@@ -136,7 +136,7 @@ function continues({ items, bytes, plainBytes }: ItemSpan, next: StoredPlace): b
 async function fetchSpans(
   spans: readonly ItemSpan[],
   stores: readonly StoreAccess[],
-  requests: Semaphore,
+  requests: Limit,
   outer: AbortSignal,
 ): Promise<SubtaskOutcome | null> {
   const failed = new AbortController();
@@ -147,13 +147,10 @@ async function fetchSpans(
   const fetcher = async (): Promise<void> => {
     while (next < spans.length && !outer.aborted) {
       const span = spans[next++]!;
-      const release = await requests.take(signal);
-      try {
+      await requests(signal, async () => {
         if (!files.has(span.path)) files.set(span.path, open(span.path, 'wx', 0o600));
         await fetchSpan(span, stores, await files.get(span.path)!, signal);
-      } finally {
-        release();
-      }
+      });
     }
   };
   outer.addEventListener('abort', abort);
