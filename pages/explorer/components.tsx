@@ -5,6 +5,7 @@ import type { NameView } from '../../node/api-schema/name-view.ts';
 import { cutText, unmistakable, valueText } from '../../node/base/text.ts';
 import { signerId } from '../../node/client/requests/request.ts';
 import { hex } from '../../protocol/bytes.ts';
+import { tryOrNull } from '../../protocol/errors.ts';
 import { devAccount, devAccountCount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { copyText, visible } from '../elements.ts';
 import { dateText } from './date-text.ts';
@@ -151,15 +152,10 @@ export function Id({
 }
 
 /** The names in the reader's own trust file. If it is invalid, the workers report that. */
-function readOwnNames(): ReadonlyMap<string, string> {
-  try {
-    const names: readonly NameView[] = JSON.parse(access.trust ?? '{}').names ?? [];
-    return new Map(names.map(({ key, name }) => [key, `${name}`]));
-  } catch {
-    return new Map();
-  }
-}
-const ownNames = readOwnNames();
+const ownNames = tryOrNull(() => {
+  const names: readonly NameView[] = JSON.parse(access.trust ?? '{}').names ?? [];
+  return new Map(names.map(({ key, name }) => [key, `${name}`]));
+});
 
 let devNames: ReadonlyMap<string, string> | undefined;
 
@@ -183,7 +179,7 @@ export function Signer({ id }: { readonly id: string }) {
 
 export function useAccountName(id: string | undefined): string | undefined {
   const declared = useNetwork().names.find(({ key }) => key === id)?.name;
-  return id === undefined ? id : (ownNames.get(id) ?? declared ?? devName(id));
+  return id === undefined ? id : (ownNames?.get(id) ?? declared ?? devName(id));
 }
 
 export function Account({ id }: { readonly id: string }) {

@@ -1,4 +1,5 @@
 /** The URLs of the explorer's pages. They are fragments, so they survive a reload without any route of the node. */
+import { tryOrNull } from '../../protocol/errors.ts';
 import type { RowSelection } from './workers/collections.ts';
 
 /** Any text as one segment of a path. The router would decode percent signs, so they become tildes. */
@@ -7,11 +8,7 @@ export function segment(text: string): string {
 }
 
 export function textOf(encoded: string): string {
-  try {
-    return decodeURIComponent(encoded.replaceAll('~', '%'));
-  } catch {
-    return encoded;
-  }
+  return tryOrNull(() => decodeURIComponent(encoded.replaceAll('~', '%'))) ?? encoded;
 }
 
 export const links = {

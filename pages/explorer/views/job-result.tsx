@@ -11,6 +11,7 @@ import { Download, Mount, trustName } from '../components.tsx';
 import { Loaded, useLoad } from '../load.tsx';
 import { node } from '../network.ts';
 import { perform } from '../start-worker.ts';
+import type { GuessTask } from '../workers/jobs.ts';
 
 /** Only the page that ran a query has the proof of the tables that it read. */
 export type JobFiles = { readonly receipt: Uint8Array | null; readonly tableProof?: Uint8Array };
@@ -85,14 +86,7 @@ export function Guess({ job: { provisional, program, parameters } }: { readonly 
   );
 }
 
-type FoldedProps = {
-  readonly task: {
-    readonly program: string;
-    readonly parameters: string;
-    readonly values: readonly string[];
-  };
-  readonly coverage: string;
-};
+type FoldedProps = { readonly task: GuessTask; readonly coverage: string };
 
 /** Folds one guess at a time. A failure is ignored, because the real result comes later. */
 function Folded({ task, coverage }: FoldedProps) {

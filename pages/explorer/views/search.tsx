@@ -102,22 +102,18 @@ function cellsOf(result: Match) {
     </>
   ));
   const href = hrefOf(result);
+  const link = (text: string) => (
+    <a href={href}>
+      <bdi>{nameText(text)}</bdi>
+    </a>
+  );
   if (kind === 'account') return ['Account', <Account id={id} />, null];
   if (kind === 'block') return ['Block', <a href={href}>{figure(height!)}</a>, <Id id={id} />];
-  if (kind === 'table')
-    return [
-      'Table',
-      <a href={href}>
-        <bdi>{nameText(name!)}</bdi>
-      </a>,
-      owned,
-    ];
+  if (kind === 'table') return ['Table', link(name!), owned];
   if (kind === 'row' || kind === 'range' || kind === 'collection')
     return [
       { row: 'Row', range: 'List of rows', collection: 'Collection' }[kind],
-      <a href={href}>
-        <bdi>{nameText(key!)}</bdi>
-      </a>,
+      link(key!),
       <>
         in <bdi>{nameText(name!)}</bdi>, {owned}
       </>,
@@ -130,16 +126,10 @@ function cellsOf(result: Match) {
 }
 
 export function SearchPage({ text }: { readonly text: string }) {
-  const named = useNetwork().names.filter(({ name }) =>
-    name.toLowerCase().includes(text.toLowerCase()),
-  );
-  const found = useLoad(text, (signal) =>
-    findAll(
-      text,
-      named.map(({ key }) => key),
-      signal,
-    ),
-  );
+  const named = useNetwork()
+    .names.filter(({ name }) => name.toLowerCase().includes(text.toLowerCase()))
+    .map(({ key }) => key);
+  const found = useLoad(text, (signal) => findAll(text, named, signal));
   const { results = [], isPartial } = found.data ?? {};
   useEffect(() => {
     // The back button must not return to a page that leaves again.

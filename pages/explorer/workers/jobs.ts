@@ -56,7 +56,7 @@ export type PageWork =
 /** `seed` is the key of the paying account, or null for a public account of a development network. */
 type RunTask = { readonly work: PageWork; readonly name: string; readonly seed: Uint8Array | null };
 /** `values` are the content ids of the lanes' leading values, in the order of the lanes. */
-type GuessTask = {
+export type GuessTask = {
   readonly program: string;
   readonly parameters: string;
   readonly values: readonly string[];
