@@ -65,6 +65,7 @@ export { type PythonOptions, python } from './engines/python/library.ts';
 export { runSql, type SqlEvent, type SqlRequest, sqlEngine } from './engines/sql/generator.ts';
 export { type QueryOptions, type QueryResult, type QueryRow, sql } from './engines/sql/library.ts';
 export type {
+  CallChange,
   RowChange,
   WatchedMessage,
   WatchedOrder,

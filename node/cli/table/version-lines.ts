@@ -1,7 +1,8 @@
 /** Prints a transition in one line, and a version with its messages and changed rows. */
 import { parseJson } from '../../../protocol/json.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
-import type { VersionDetails } from '../../client/feed/one-version.ts';
+import type { TextChange } from '../../client/feed/format-replica.ts';
+import type { SentMessage, VersionDetails } from '../../client/feed/one-version.ts';
 import { batchText, endText, outcomeOfMessage } from '../../client/tables/text.ts';
 import { logPrefix } from '../connection/admin-log.ts';
 import { shortened } from '../connection/connect.ts';
@@ -14,6 +15,28 @@ export function transitionLine(one: TransitionView, isVerbose: boolean): string 
   return `${one.number}  ${prefix}  ${batchText(one)}  ${endText(one, isVerbose)}`;
 }
 
+type ChangedRow = Omit<TextChange, 'place'>;
+
+function withParsedValues(change: ChangedRow): object {
+  const { before, after } = change;
+  return { ...change, before: parseJson(before ?? 'null'), after: parseJson(after ?? 'null') };
+}
+
+function changeText({ key, before, after }: ChangedRow): string {
+  return `${JSON.stringify(key)}: ${before ?? 'none'} -> ${after ?? 'none'}`;
+}
+
+/** Each change of a transaction has the position of its call. */
+function messageLines(one: SentMessage): readonly string[] {
+  const { writer, key, message, reply, order, line, changes = [] } = one;
+  const target = key === null ? 'every row' : JSON.stringify(key);
+  const end = `${outcomeOfMessage(one)}${reply === null ? '' : `, reply ${reply}`}`;
+  return [
+    `message  ${shortened(writer)} to ${target}: ${message}  ${end}`,
+    ...changes.map((change) => `  call ${order + 1}.${line} changed ${changeText(change)}`),
+  ];
+}
+
 export function printVersion(context: Context, details: VersionDetails): void {
   const { version, transition, messages, changes, omitted } = details;
   if (omitted !== null) context.output.warn(`its messages and changes are not shown: ${omitted}`);
@@ -23,25 +46,15 @@ export function printVersion(context: Context, details: VersionDetails): void {
       ...one,
       message: parseJson(one.message),
       reply: parseJson(one.reply ?? 'null'),
+      changes: one.changes?.map(withParsedValues),
     })),
-    changes: changes.map(({ key, before, after, place }) => ({
-      key,
-      before: parseJson(before ?? 'null'),
-      after: parseJson(after ?? 'null'),
-      order: place,
-    })),
+    changes: changes.map(({ place, ...change }) => ({ ...withParsedValues(change), order: place })),
   };
   printResult(context, data, [
     transition
       ? transitionLine(transition, context.output.verbose)
       : `version ${version}: the table ${version ? 'was deleted' : 'is empty'}`,
-    ...messages.map(
-      (one) =>
-        `message  ${shortened(one.writer)} to ${one.key === null ? 'every row' : JSON.stringify(one.key)}: ${one.message}  ${outcomeOfMessage(one)}${one.reply === null ? '' : `, reply ${one.reply}`}`,
-    ),
-    ...changes.map(
-      ({ key, before, after }) =>
-        `row      ${JSON.stringify(key)}: ${before ?? 'none'} -> ${after ?? 'none'}`,
-    ),
+    ...messages.flatMap(messageLines),
+    ...changes.map((change) => `row      ${changeText(change)}`),
   ]);
 }

@@ -9,8 +9,6 @@ import {
   groupLogCodec,
   orderBytesMax,
 } from '../../../protocol/table/encoding/orders.ts';
-import { pageLimits } from '../../../protocol/table/encoding/page.ts';
-import { runGroup } from '../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../protocol/table/host.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
@@ -18,6 +16,7 @@ import { TableError } from '../../verifier/tables/error.ts';
 import { refusalsIn, type TableRefusal } from '../tables/read/read.ts';
 import type { TableSession } from '../tables/session.ts';
 import type { TextChange } from './format-replica.ts';
+import { type CallChanges, runGroupWithChanges } from './group-changes.ts';
 import type { Replica } from './replica.ts';
 import type { FeedSource } from './source.ts';
 
@@ -35,6 +34,8 @@ export type TextOrder = {
   readonly refusals: readonly TableRefusal[];
   /** Only transactions have these, in place of refusals: one line for each message. */
   readonly outcomes: Uint8Array | null;
+  /** Null unless it is a successful order of transactions. */
+  readonly callChanges: CallChanges | null;
 };
 
 export type ReplayedVersion = {
@@ -107,12 +108,7 @@ async function replayOrders(
   { replica, record, root, sandbox }: RecordRun,
   log: GroupLog,
 ): Promise<ReplayedVersion | null> {
-  const changes: TextChange[] = [];
-  const orNull = (value: string): string | null => (value === 'null' ? null : value);
-  const work = runGroup(log, pageLimits, (place, key, before, after) =>
-    changes.push({ key, before: orNull(before), after: orNull(after), place }),
-  );
-  const result = await replica.run(record, unlessFailed(work), sandbox);
+  const result = await replica.run(record, unlessFailed(runGroupWithChanges(log)), sandbox);
   if ('failure' in result || !sameBytes(result.root, root)) return null;
   if (!hasLoggedOutcomes(result, log, record.batch?.cid ?? result.log.cid)) return null;
   const done = result.results.filter(({ failure }) => failure === null);
@@ -133,9 +129,10 @@ async function replayOrders(
       failure: failure?.code ?? null,
       refusals: refused,
       outcomes: log.outcomes?.[place] ?? null,
+      callChanges: result.callChanges[place]!,
     };
   });
-  return { kind: 'orders', orders, changes };
+  return { kind: 'orders', orders, changes: result.changes };
 }
 
 async function replayBatch({
@@ -179,6 +176,7 @@ function orderOf({ isEdit, writer, tag, each }: TransitionRecord): TextOrder {
     failure: null,
     refusals: [],
     outcomes: null,
+    callChanges: null,
   };
 }
 

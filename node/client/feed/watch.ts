@@ -20,6 +20,7 @@ import { TableError } from '../../verifier/tables/error.ts';
 import type { VersionName } from '../tables/read/version.ts';
 import type { TableSession } from '../tables/session.ts';
 import { type FeedVersion, followFeed } from './feed.ts';
+import type { TextChange } from './format-replica.ts';
 import type { TextOrder } from './replay.ts';
 import { type BuiltVersion, buildVersion } from './replica.ts';
 import { type FeedSource, gapError, nodeSource } from './source.ts';
@@ -51,6 +52,14 @@ export type RowChange = {
   readonly order: number | null;
 };
 
+/** A change that one transaction made. The value of a row that does not exist is null. */
+export type CallChange<Value = unknown> = {
+  readonly op: 'c' | 'u' | 'd';
+  readonly key: string;
+  readonly before: Value | null;
+  readonly after: Value | null;
+};
+
 /** A message of an order or a batch. A message for each row has the line 0, and a key only if it was refused. */
 export type WatchedMessage<Message = unknown> = {
   readonly line: number;
@@ -63,6 +72,8 @@ export type WatchedMessage<Message = unknown> = {
   readonly reply: Message | null;
   /** Set for a signed request, which can be refused although `refusal` is null. */
   readonly request?: SignedOutcome;
+  /** Set for a transaction whose order succeeded: the rows that it changed, as your own rerun found them. */
+  readonly changes?: readonly CallChange<Message>[];
 };
 
 /** An order or a bulk batch. If it has a `failure` code, none of its messages had an effect. */
@@ -96,13 +107,25 @@ function endOfTransaction(line: string, message: string): MessageEnd {
     : { refusal: outcome.reason, cause: outcome.cause, reply: null };
 }
 
-/** The messages of an order and their replies, as canonical JSON. */
+function callChangeOf({ key, before, after }: TextChange): CallChange<string> {
+  return { op: after === null ? 'd' : before === null ? 'c' : 'u', key, before, after };
+}
+
+function parsedChange({ op, key, before, after }: CallChange<string>): CallChange {
+  return { op, key, before: parseJson(before ?? 'null'), after: parseJson(after ?? 'null') };
+}
+
+/** An order that was not run again has no `callChanges`. */
+type SentOrder = Pick<TextOrder, 'lines' | 'each' | 'refusals' | 'outcomes'> & Partial<TextOrder>;
+
+/** The messages of an order with their replies and changes, as canonical JSON. */
 export function* messagesOf({
   lines,
   each,
   refusals,
   outcomes,
-}: Pick<TextOrder, 'lines' | 'each' | 'refusals' | 'outcomes'>): Generator<WatchedMessage<string>> {
+  callChanges,
+}: SentOrder): Generator<WatchedMessage<string>> {
   if (each !== null) {
     yield { line: 0, key: null, message: each, ...endOfStep(null) };
     for (const { key, line, reason } of refusals)
@@ -118,12 +141,18 @@ export function* messagesOf({
       at < ends.length
         ? endOfTransaction(ends[at]!, sent.message)
         : endOfStep(reasons.get(at + 1) ?? null);
-    yield { line: at + 1, ...sent, ...end };
+    const changes = callChanges?.[at]?.map(callChangeOf);
+    yield { line: at + 1, ...sent, ...end, ...(changes && { changes }) };
   }
 }
 
 function parsedMessage(one: WatchedMessage<string>): WatchedMessage {
-  return { ...one, message: parseJson(one.message), reply: parseJson(one.reply ?? 'null') };
+  return {
+    ...one,
+    message: parseJson(one.message),
+    reply: parseJson(one.reply ?? 'null'),
+    ...(one.changes && { changes: one.changes.map(parsedChange) }),
+  };
 }
 
 /** A writer that does not use this library can send any bytes, in an order that then fails. */
@@ -194,13 +223,11 @@ export async function* watchTable(
       }),
       changes: lazily(
         () => changes,
-        ({ key, before, after, place: order }): RowChange => ({
-          op: after === null ? 'd' : before !== null ? 'u' : kind === 'snapshot' ? 'r' : 'c',
-          key,
-          before: parseJson(before ?? 'null'),
-          after: parseJson(after ?? 'null'),
-          order,
-        }),
+        (one): RowChange => {
+          const change = parsedChange(callChangeOf(one));
+          const op = change.op === 'c' && kind === 'snapshot' ? 'r' : change.op;
+          return { ...change, op, order: one.place };
+        },
       ),
     };
 }

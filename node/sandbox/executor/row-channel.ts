@@ -137,11 +137,14 @@ export function checkSequenceResult(
   check(typeof spare.fuel === 'bigint' && spare.fuel <= task.spare.fuel);
   check(Number.isInteger(spare.bytes) && spare.bytes <= task.spare.bytes);
   if (result.end === 'exceeded') return;
-  const { outcomes, changes, used } = result;
+  const { outcomes, changes, used, writes = [] } = result;
   const { outcomeBytes, rowBytes } = largeOrderLimits;
   check(typeof used.fuel === 'bigint' && used.fuel >= 0n && used.fuel <= task.limit);
   check(Number.isInteger(used.bytes) && used.bytes >= 0 && used.bytes <= rowBytes);
   checkLines(outcomes, task.lines.length, outcomeBytes);
   checkLines(result.footprints ?? [], task.isProfiled ? task.lines.length : 0, footprintsBytesMax);
   checkWrites(changes, used.bytes, hasRead);
+  check(Array.isArray(writes) && writes.length === (task.reportsWrites ? task.lines.length : 0));
+  let bytesLeft = used.bytes;
+  for (const some of writes) bytesLeft -= checkWrites(some, bytesLeft, false);
 }

@@ -48,6 +48,8 @@ export type SequenceTask = SequenceTerms &
     readonly kind?: 'order';
     /** Whether the result has the footprints of the messages. */
     readonly isProfiled?: boolean;
+    /** Whether the result has the writes of each message. Only followers ask for them. */
+    readonly reportsWrites?: boolean;
     /** What parts have recorded, one line for each message. No result depends on it. */
     readonly records?: readonly string[];
   };
@@ -63,6 +65,8 @@ export type SequenceResult =
       readonly outcomes: readonly string[];
       /** Only for a task that `isProfiled`: one line of JSON for each message. */
       readonly footprints?: readonly string[];
+      /** Only for a task that `reportsWrites`: one list for each message. `used.bytes` counts all of them. */
+      readonly writes?: readonly (readonly RowWrite[])[];
       /** The writes that no question has carried to the host. */
       readonly changes: readonly RowWrite[];
       readonly used: TransactCost;
@@ -216,6 +220,7 @@ export function* runSequence(
 ): Generator<RowFetch, SequenceResult, void> {
   const sequence = new Sequence(task, [task], channel, call);
   const footprints = task.isProfiled ? new Footprints() : null;
+  const writes: RowWrite[][] | null = task.reportsWrites ? [] : null;
   const outcomes: string[] = [];
   let outcomeBytes = 0;
   let used: TransactCost = { fuel: 0n, bytes: 0 };
@@ -230,10 +235,11 @@ export function* runSequence(
       return { end: 'exceeded', spare: sequence.spare };
     outcomes.push(run.outcome);
     footprints?.add(run);
+    writes?.push([...run.writes]);
     if (run.detail !== undefined) onInvalid?.(at, run.detail);
     used = { fuel: used.fuel + run.cost.fuel, bytes: used.bytes + run.cost.bytes };
   }
   const { changes, spare } = sequence;
   const profiled = footprints && { footprints: footprints.lines };
-  return { end: 'done', outcomes, changes, used, spare, ...profiled };
+  return { end: 'done', outcomes, changes, used, spare, ...profiled, ...(writes && { writes }) };
 }
