@@ -1,6 +1,6 @@
 /** The components that all pages share. Text from the network goes through `visible` before it is shown. */
 import type { ComponentChildren } from 'preact';
-import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { NameView } from '../../node/api-schema/name-view.ts';
 import { cutText, unmistakable, valueText } from '../../node/base/text.ts';
 import { signerId } from '../../node/client/requests/request.ts';
@@ -9,6 +9,7 @@ import { tryOrNull } from '../../protocol/errors.ts';
 import { devAccount, devAccountCount } from '../../protocol/receipt/trust/dev-keys.ts';
 import { copyText, visible } from '../elements.ts';
 import { dateText } from './date-text.ts';
+import { figure } from './labels.ts';
 import { links } from './links.ts';
 import { Failure, type Loading } from './load.tsx';
 import { access, storageKeys, useNetwork } from './network.ts';
@@ -116,6 +117,40 @@ export function Grid({ label, columns, rows, figures = [], isTall = false, empty
         </tbody>
       </table>
     </section>
+  );
+}
+
+/** The number of entries that a long list shows at first. */
+export const shownCount = 50;
+
+type LongGridProps<T> = Pick<GridProps, 'label' | 'columns' | 'empty'> & {
+  readonly items: readonly T[];
+  readonly cellsOf: (item: T) => readonly ComponentChildren[];
+  readonly firstCount?: number;
+};
+
+export function LongGrid<T>({
+  items,
+  cellsOf,
+  firstCount = shownCount,
+  ...grid
+}: LongGridProps<T>) {
+  const [wanted, setWanted] = useState(0);
+  const count = Math.max(wanted, firstCount);
+  return (
+    <>
+      <Grid {...grid} isTall rows={items.slice(0, count).map(cellsOf)} />
+      {items.length > count && (
+        <p class="pager">
+          <span class="hint">
+            {figure(count)} of {figure(items.length)}
+          </span>
+          <button type="button" onClick={() => setWanted(4 * count)}>
+            Show more
+          </button>
+        </p>
+      )}
+    </>
   );
 }
 

@@ -1,5 +1,7 @@
 /** Finds out what one version of a table did, for people to read. */
+import { assert } from '../../../protocol/assert.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
+import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { isConversion } from '../../../protocol/table/encoding/change.ts';
 import { type TransitionView, transitionView } from '../../api-schema/table-views.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -8,6 +10,7 @@ import type { TextChange } from './format-replica.ts';
 import {
   netChanges,
   programLoader,
+  type ReplayDeps,
   type ReplayedVersion,
   replayRecord,
   type TextOrder,
@@ -39,6 +42,8 @@ export type VersionDetails = {
   readonly omitted: string | null;
 };
 
+const noDetails = { transition: null, messages: [], changes: [], omitted: null };
+
 /** @throws TableError TABLE_VERSION_UNKNOWN, or the code of a wrong response */
 export async function versionDetails(
   session: TableSession,
@@ -46,7 +51,7 @@ export async function versionDetails(
   version: number,
 ): Promise<VersionDetails> {
   const source = nodeSource(session, table);
-  const { next, root, proof } = await positionAt(source, version).catch((error: unknown) => {
+  const { next, proof } = await positionAt(source, version).catch((error: unknown) => {
     if (!isGap(error)) throw error;
     throw new TableError('TABLE_VERSION_UNKNOWN', `the node no longer has version ${version}`);
   });
@@ -56,10 +61,20 @@ export async function versionDetails(
       'TABLE_VERSION_UNKNOWN',
       `the node no longer has the transition that made version ${version}`,
     );
-  const empty = { version, transition: null, messages: [], changes: [], omitted: null };
-  if (found?.record.version !== version - 1 || found.record.outcome.kind !== 'done') return empty;
-  const { record } = found;
-  const known = { ...empty, transition: transitionView(record) };
+  if (found?.record.version !== version - 1 || found.record.outcome.kind !== 'done')
+    return { version, ...noDetails };
+  const { sandboxFor, close } = programLoader(session, source);
+  return recordDetails({ table, source, sandboxFor }, found.record).finally(close);
+}
+
+/** The same for the version that a completed transition has made. */
+export async function recordDetails(
+  deps: Omit<ReplayDeps, 'replica'>,
+  record: TransitionRecord,
+): Promise<VersionDetails> {
+  const { outcome } = record;
+  assert(outcome.kind === 'done', 'only a completed transition makes a version');
+  const known = { version: record.version + 1, ...noDetails, transition: transitionView(record) };
   // The rules let it change no row, and repeating it would download the whole table.
   if (isConversion(record)) return known;
   if (record.messages > messageCountMax && !isGroup(record))
@@ -67,12 +82,11 @@ export async function versionDetails(
       ...known,
       omitted: `it has more than ${messageCountMax.toLocaleString('en')} messages`,
     };
-  const { sandboxFor, close } = programLoader(session, source);
-  const replica = new Replica(source);
+  const replica = new Replica(deps.source);
   try {
     const made: ReplayedVersion | null =
-      (await replayRecord({ table, source, replica, sandboxFor }, record, root)) ??
-      (record.isEdit ? await netChanges(replica, record, root) : null);
+      (await replayRecord({ ...deps, replica }, record, outcome.root)) ??
+      (record.isEdit ? await netChanges(replica, record, outcome.root) : null);
     if (made === null) throw gapError('its messages');
     const messages = made.orders.flatMap((order) =>
       [...messagesOf(order)].map((one) => ({
@@ -87,7 +101,5 @@ export async function versionDetails(
   } catch (error) {
     if (!isGap(error)) throw error;
     return { ...known, omitted: (error as Error).message };
-  } finally {
-    await close();
   }
 }

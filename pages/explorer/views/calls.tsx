@@ -1,4 +1,4 @@
-/** Lists of the calls of definitions, and the page of one call with its proof. */
+/** Lists of calls, and the page of one call with its proof. */
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { endText, howMany } from '../../../node/client/tables/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
@@ -41,13 +41,28 @@ const inputLengthMax = 90;
 const unnamedTexts: Readonly<Record<TableCall['kind'], string>> = {
   transaction: 'a malformed call',
   bulk: 'a bulk write',
-  import: 'a bulk write',
+  import: 'a batch of messages',
   edit: 'an owner’s edit',
   unread: 'a write',
 };
 
 const operationText = ({ operation, kind }: TableCall): string =>
   operation === null ? unnamedTexts[kind] : nameText(operation);
+
+/** As in `table prove`, both numbers count from 1. */
+export const positionText = (order: number, line: number): string =>
+  `${order + 1}${line > 0 ? `.${line}` : ''}`;
+
+export const rerunText =
+  'Your browser found the changes of each call by running its version again. A call’s proof shows the call and its outcome, but not these values.';
+
+export function CallLink({ call }: { readonly call: TableCall }) {
+  return (
+    <a href={links.call(call.table, call.transition.number, call.order, call.line)}>
+      <Text>{operationText(call)}</Text>
+    </a>
+  );
+}
 
 function senderOf({ writer, kind, transition }: TableCall) {
   return kind === 'unread' && transition.group ? (
@@ -57,7 +72,7 @@ function senderOf({ writer, kind, transition }: TableCall) {
   );
 }
 
-function Caller({ call }: { readonly call: TableCall }) {
+export function Caller({ call }: { readonly call: TableCall }) {
   const { request } = call;
   if (request === undefined) return senderOf(call);
   return (
@@ -72,6 +87,10 @@ function inputNote({ kind, lineCount, transition }: TableCall): string | null {
   if (kind === 'unread') return 'too large to read here, or no longer available';
   if (kind === 'edit') return howMany(transition.messages, 'row');
   return lineCount === undefined ? null : howMany(lineCount, 'row');
+}
+
+export function CallInput({ call }: { readonly call: TableCall }) {
+  return inputNote(call) ?? <Value value={callParts(call).input} lengthMax={inputLengthMax} />;
 }
 
 function CallOutcome({ call }: { readonly call: TableCall }) {
@@ -116,11 +135,8 @@ export function Calls({ title, list, limit, tableNames, isOneVersion = false }: 
     !isOneVersion,
   );
   const cellsOf = (call: TableCall) => ({
-    Operation: (
-      <a href={links.call(call.table, call.transition.number, call.order, call.line)}>
-        <Text>{operationText(call)}</Text>
-      </a>
-    ),
+    ...(isOneVersion && { Position: positionText(call.order, call.line) }),
+    Operation: <CallLink call={call} />,
     ...(tableNames && {
       Table: (
         <a href={links.table(call.table)}>
@@ -129,7 +145,7 @@ export function Calls({ title, list, limit, tableNames, isOneVersion = false }: 
       ),
     }),
     Caller: <Caller call={call} />,
-    Input: inputNote(call) ?? <Value value={callParts(call).input} lengthMax={inputLengthMax} />,
+    Input: <CallInput call={call} />,
     Outcome: <CallOutcome call={call} />,
     ...(!isOneVersion && { Time: <Time ms={call.transition.timeMs} /> }),
   });
@@ -194,6 +210,7 @@ function CallFacts({ call }: { readonly call: TableCall }) {
           Failure: call.transition.failure && oneLine(endText(call.transition)),
           Time: <Time ms={call.transition.timeMs} />,
           Version: <VersionLink call={call} />,
+          Position: positionText(call.order, call.line),
         }}
       />
       {call.request && <p class="hint">The table’s program has checked the signature.</p>}

@@ -1,16 +1,17 @@
 /** The changes of one row, which the reader can follow further back step by step. */
 import { useState } from 'preact/hooks';
-import { Card, Grid, Time, Verified } from '../components.tsx';
+import { Card, LongGrid, shownCount, Time, Verified } from '../components.tsx';
 import { figure } from '../labels.ts';
 import { links } from '../links.ts';
 import { Loaded, useLoad } from '../load.tsx';
 import { perform } from '../start-worker.ts';
-import type { RowHistory } from '../workers/row-history.ts';
-import { fields } from './messages.tsx';
+import type { CallHistory, HistoryEntry } from '../workers/call-changes.ts';
+import { Caller, CallInput, CallLink, rerunText } from './calls.tsx';
+import { fields, SignatureHint } from './messages.tsx';
 import { EarlierMessages } from './row-messages.tsx';
 import { senderOf } from './version.tsx';
 
-const endTexts: Readonly<Record<RowHistory['end'], string>> = {
+const endTexts: Readonly<Record<CallHistory['end'], string>> = {
   limit: 'Earlier versions have not been searched yet.',
   creation: 'According to the node, the table was created there.',
   expiry:
@@ -24,32 +25,39 @@ export function History({
   readonly address: string;
   readonly rowKey: string;
 }) {
-  const [earlier, setEarlier] = useState<readonly RowHistory[]>([]);
+  const [earlier, setEarlier] = useState<readonly CallHistory[]>([]);
   const part = useLoad(`${earlier.length}`, (signal) => {
     const task = { table: address, key: rowKey, from: earlier.at(-1)?.oldest };
     return perform('tables.js', 'history', task, { signal });
   });
   const parts = part.data ? [...earlier, part.data] : earlier;
-  const rows = parts
-    .flatMap(({ changes }) => changes)
-    .map(({ transition, before, after }) => [
-      <a href={links.version(address, transition.after!.version)}>
-        {figure(transition.after!.version)}
-      </a>,
-      <Time ms={transition.timeMs} />,
-      senderOf(transition),
-      fields(before, after),
-      fields(after, before),
-    ]);
+  const entries = parts.flatMap(({ changes }) => changes);
+  const cellsOf = ({ transition, call, before, after }: HistoryEntry) => [
+    <a href={links.version(address, transition.after!.version)}>
+      {figure(transition.after!.version)}
+    </a>,
+    <Time ms={transition.timeMs} />,
+    call ? <Caller call={call} /> : senderOf(transition),
+    call ? (
+      <div class="fields">
+        <CallLink call={call} /> <CallInput call={call} />
+      </div>
+    ) : (
+      <span class="hint">The net change: this version could not be run again.</span>
+    ),
+    fields(before, after),
+    fields(after, before),
+  ];
   return (
     <>
-      <Card title="History" aside={rows.length > 0 && <Verified />}>
+      <Card title="History" aside={entries.length > 0 && <Verified />}>
         {parts.length > 0 && (
-          <Grid
+          <LongGrid
             label="changes"
-            isTall
-            columns={['Version', 'Time', 'Sent by', 'Before', 'After']}
-            rows={rows}
+            columns={['Version', 'Time', 'Sent by', 'Call', 'Before', 'After']}
+            items={entries}
+            cellsOf={cellsOf}
+            firstCount={entries.length - parts.at(-1)!.changes.length + shownCount}
             empty="No change of this row was found."
           />
         )}
@@ -71,9 +79,11 @@ export function History({
           </Loaded>
         </div>
         <p class="hint">
-          Each listed change is verified, and begins with the value that the previous one left. The
-          node could still hide changes that cancel each other out. Unchanged fields are left out.
+          The row is verified before and after each listed version. {rerunText} A version that left
+          the row as it was is not listed, and the node could hide versions whose changes cancel
+          each other out. Unchanged fields are left out.
         </p>
+        <SignatureHint messages={entries.flatMap(({ call }) => call ?? [])} />
       </Card>
       {part.data?.end === 'expiry' && (
         <EarlierMessages address={address} rowKey={rowKey} before={part.data.oldest.next} />

@@ -51,9 +51,9 @@ export function Outcome({ of }: { readonly of: Parameters<typeof shownOutcome>[0
 export function SignatureHint({
   messages,
 }: {
-  readonly messages: readonly { readonly message: string }[];
+  readonly messages: readonly { readonly message: string | null }[];
 }) {
-  if (messages.every(({ message }) => claimedRequest(message) === null)) return null;
+  if (messages.every(({ message }) => claimedRequest(message ?? 'null') === null)) return null;
   return (
     <p class="hint">
       This page does not check the signatures of requests; that is up to the table’s program. A

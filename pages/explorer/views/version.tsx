@@ -1,7 +1,5 @@
 /** The list of a table's versions, and the page of one: who sent what, and which rows changed. */
-import { useState } from 'preact/hooks';
 import { retentionText, type TransitionView } from '../../../node/api-schema/table-views.ts';
-import type { VersionDetails } from '../../../node/client/feed/one-version.ts';
 import { batchText, endText, howMany } from '../../../node/client/tables/text.ts';
 import { capitalized } from '../../../node/verifier/text.ts';
 import { unhex } from '../../../protocol/bytes.ts';
@@ -12,10 +10,12 @@ import {
   Facts,
   Grid,
   Id,
+  LongGrid,
   nameText,
   oneLine,
   Page,
   Pager,
+  shownCount,
   Text,
   Time,
   Verified,
@@ -27,12 +27,11 @@ import { Loaded, useLoad, useRepeat } from '../load.tsx';
 import { ask } from '../network.ts';
 import { perform } from '../start-worker.ts';
 import { operationOf, shownOutcome } from '../values.ts';
-import { Calls } from './calls.tsx';
+import type { CallRowChange, VersionByCall } from '../workers/call-changes.ts';
+import { Calls, positionText, rerunText } from './calls.tsx';
 import { fields, Message, Outcome, SignatureHint } from './messages.tsx';
 import { RunningSplit, VersionSplit } from './split.tsx';
 import { TableLink, useTable } from './table-link.tsx';
-
-const shownCount = 50;
 
 /** The writer in the record of a group is no account. */
 export const senderOf = ({ group, writer }: TransitionView) =>
@@ -181,7 +180,7 @@ type VersionProps = {
 };
 
 function FinalVersion({ address, version, hasDefinition }: VersionProps) {
-  const details = useLoad<VersionDetails>(`${address} ${version}`, async (signal, report) => {
+  const details = useLoad<VersionByCall>(`${address} ${version}`, async (signal, report) => {
     const filter = { version: `${version - 1}` };
     // The list can have failed attempts too, and ends earlier than the journal.
     const listed = await ask.transitions(unhex(address)!, { limit: 1 }, filter).catch(() => null);
@@ -210,7 +209,7 @@ function FinalVersion({ address, version, hasDefinition }: VersionProps) {
   );
 }
 
-type DetailsProps = { readonly details: VersionDetails; readonly hasDefinition: boolean };
+type DetailsProps = { readonly details: VersionByCall; readonly hasDefinition: boolean };
 
 function Summary({
   details: { version, transition, messages, omitted },
@@ -253,7 +252,7 @@ function Summary({
 }
 
 /** The library's rows, such as index entries, come after those of collections and counters. */
-function ownRowsFirst(changes: VersionDetails['changes']): VersionDetails['changes'] {
+function ownRowsFirst(changes: readonly CallRowChange[]): readonly CallRowChange[] {
   const rankOf = (key: string): number => Number(!/^[a-z][a-z\d]*:/i.test(key));
   return changes.toSorted((a, b) => rankOf(a.key) - rankOf(b.key));
 }
@@ -263,23 +262,18 @@ function Details({
   details: { version, transition, messages, changes, omitted },
   hasDefinition,
 }: DetailsProps & { readonly address: string }) {
-  const [limit, setLimit] = useState(shownCount);
   const row = (key: string) => (
     <a href={links.row(address, key, version)}>
       <Text>{nameText(key)}</Text>
     </a>
   );
-  const more = (all: readonly unknown[]) =>
-    all.length > limit && (
-      <p class="pager">
-        <span class="hint">
-          {figure(limit)} of {figure(all.length)}
-        </span>
-        <button type="button" onClick={() => setLimit(4 * limit)}>
-          Show more
-        </button>
-      </p>
+  const callOf = ({ place, line, operation }: CallRowChange) =>
+    line > 0 && (
+      <a href={links.call(address, transition!.number, place!, line)}>
+        <Text>{`${positionText(place!, line)} ${nameText(operation ?? '')}`}</Text>
+      </a>
     );
+  const hasCalls = changes.some(({ line }) => line > 0);
   const hasReplies = messages.some(({ entry }) => entry === 'transact');
   // Only the messages of an import say which rows were refused, and why.
   const showsMessages =
@@ -290,42 +284,37 @@ function Details({
       <VersionSplit address={address} number={transition!.number} />
       {showsMessages && (
         <Card title="Messages" aside={<Verified />}>
-          <Grid
+          <LongGrid
             label="messages"
-            isTall
             columns={['Sent by', 'To row', 'Message', 'Outcome', ...(hasReplies ? ['Reply'] : [])]}
-            rows={messages
-              .slice(0, limit)
-              .map((one) => [
-                <Account id={one.writer} />,
-                one.key === null ? 'every row' : row(one.key),
-                <Message text={one.message} />,
-                <Outcome of={one} />,
-                ...(hasReplies ? [one.reply && fields(one.reply)] : []),
-              ])}
+            items={messages}
+            cellsOf={(one) => [
+              <Account id={one.writer} />,
+              one.key === null ? 'every row' : row(one.key),
+              <Message text={one.message} />,
+              <Outcome of={one} />,
+              ...(hasReplies ? [one.reply && fields(one.reply)] : []),
+            ]}
             empty=""
           />
-          {more(messages)}
           <SignatureHint messages={messages} />
         </Card>
       )}
       {omitted === null && (
         <Card title="Changed rows" aside={<Verified />}>
-          <Grid
+          <LongGrid
             label="changed rows"
-            isTall
-            columns={['Key', 'Before', 'After']}
-            rows={(hasDefinition ? ownRowsFirst(changes) : changes)
-              .slice(0, limit)
-              .map(({ key, before, after }) => [
-                row(key),
-                fields(before, after),
-                fields(after, before),
-              ])}
+            columns={[...(hasCalls ? ['Call'] : []), 'Key', 'Before', 'After']}
+            items={hasDefinition ? ownRowsFirst(changes) : changes}
+            cellsOf={(one) => [
+              ...(hasCalls ? [callOf(one)] : []),
+              row(one.key),
+              fields(one.before, one.after),
+              fields(one.after, one.before),
+            ]}
             empty="No row changed."
           />
-          {more(changes)}
-          <p class="hint">Unchanged fields are left out.</p>
+          <p class="hint">{hasCalls && `${rerunText} `}Unchanged fields are left out.</p>
         </Card>
       )}
     </>

@@ -14,7 +14,7 @@ import { isUnavailable } from '../../../node/client/feed/source.ts';
 import { messagesOf } from '../../../node/client/feed/watch.ts';
 import type { TableEndpoints } from '../../../node/client/tables/endpoints.ts';
 import { proveOutcome } from '../../../node/client/tables/read/outcome-proof.ts';
-import { audited, provedRecord } from '../../../node/client/tables/read/read.ts';
+import { audited, type ProvedRecord, provedRecord } from '../../../node/client/tables/read/read.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { TableError, wrongAnswer } from '../../../node/verifier/tables/error.ts';
@@ -154,6 +154,19 @@ export async function verifyCalls(
   }
 }
 
+/** A transition's receipt, and its input if that is available and small enough. */
+export async function provedTransition(
+  session: TableSession,
+  table: Uint8Array,
+  number: number,
+): Promise<ProvedRecord & { readonly read: ReadTransition }> {
+  const proved = await provedRecord(session, table, number);
+  const listed = { table: hex(table), transition: transitionView(proved.record) };
+  const read = { ...listed, input: await inputOf(session.ask, listed, inputBytesMax) };
+  checkInput(read);
+  return { ...proved, read };
+}
+
 export type CallName = Pick<TableCall, 'table' | 'order' | 'line'> & { readonly number: number };
 
 /** The network keeps the receipt of an order for a limited time, and a writer can use its tag again. */
@@ -186,10 +199,7 @@ export async function provedCall(
   { table, number, order, line }: CallName,
   report: (shown: ShownCall) => void,
 ): Promise<ShownCall> {
-  const { record, receipt } = await provedRecord(session, unhex(table)!, number);
-  const listed = { table, transition: transitionView(record) };
-  const read = { ...listed, input: await inputOf(session.ask, listed, inputBytesMax) };
-  checkInput(read);
+  const { receipt, read } = await provedTransition(session, unhex(table)!, number);
   const call = callsOf(read).find((one) => one.order === order && one.line === line);
   if (call === undefined)
     throw new TableError('TABLE_NO_OUTCOME', 'there is no such call, or the node no longer has it');

@@ -30,6 +30,7 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
+import { byCall, callHistory } from './call-changes.ts';
 import {
   type CallName,
   type ListedTransition,
@@ -160,7 +161,9 @@ const tasks = {
   history: async ({ table: address, key, from }: HistoryName, access: NodeAccess) => {
     const session = await sessionOf(access);
     const table = unhex(address)!;
-    return rowHistory(session, nodeSource(session, table), { table, key }, from);
+    const source = nodeSource(session, table);
+    const versions = await rowHistory(session, source, { table, key }, from);
+    return callHistory(session, source, { table, key }, versions);
   },
   messages: async ({ table: address, key, before }: MessagesName, access: NodeAccess) => {
     const session = await sessionOf(access);
@@ -175,7 +178,7 @@ const tasks = {
   version: async (
     { table, version }: { readonly table: string; readonly version: number },
     access: NodeAccess,
-  ) => versionDetails(await sessionOf(access), unhex(table)!, version),
+  ) => byCall(await versionDetails(await sessionOf(access), unhex(table)!, version)),
   split: async (
     { table, number }: { readonly table: string; readonly number: number },
     access: NodeAccess,

@@ -51,6 +51,15 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
       await route.fulfill({ response, body: Buffer.from(body, 'latin1') });
     });
 
+  /** What the proof on a call's page shows. */
+  const savedProof = async () => {
+    const download = page.waitForEvent('download');
+    await page.getByRole('link', { name: 'Save the proof' }).click();
+    const proof = readFileSync(await (await download).path());
+    const trust = parseTrust(await createClient({ url: network.url }).trust());
+    return auditTableProof(proof, trust, { suite: portableSuite, nowMs: Date.now() }).proved;
+  };
+
   beforeAll(async () => {
     network = await startTestNetwork();
     const node = createClient({ url: network.url });
@@ -130,7 +139,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
 
   test('a call has a page with its proof, or else the receipt of its version', async () => {
     await open(links.version(address, paid));
-    await shows('Changed rows', /accounts:ama/);
+    await shows('Changed rows', /1\.1 pay\s+accounts:ama\s+cents 5500\s+cents 4266/);
     await accessible('version');
     await card('Calls')
       .getByRole('row', { name: /1234/ })
@@ -138,11 +147,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
       .click();
     await shows('Call', /Verified.*applied.*dev0.*cents 1234.*Reply\s+left 4266/s);
     await accessible('call');
-    const download = page.waitForEvent('download');
-    await page.getByRole('link', { name: 'Save the proof' }).click();
-    const proof = readFileSync(await (await download).path());
-    const trust = parseTrust(await createClient({ url: network.url }).trust());
-    const { proved } = auditTableProof(proof, trust, { suite: portableSuite, nowMs: Date.now() });
+    const proved = await savedProof();
     expect(proved).toMatchObject({ kind: 'outcome', key: 'pay', reply: '{"reply":{"left":4266}}' });
 
     await browser.context.route(/\/orders\//, (route) => route.fulfill({ status: 204 }));
@@ -244,6 +249,59 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     await shows('Value', /Verified.*cents\s+2/s);
     await open(links.row(address, 'accounts:INV/2027/2'));
     await shows('Value', /Verified.*has no row with this key/s);
+  });
+
+  test("a row's history has each call of an order, and leads to a payment and its proof", async () => {
+    const tables = await openTables({ node: createClient({ url: network.url }) });
+    const pay = (from: string, to: string, cents: number) => ({
+      key: 'pay',
+      message: { input: { from, to, cents } },
+    });
+    const [own, other] = ['customer-10', 'customer-20'];
+    const { value } = await tables.get(address, `accounts:${own}`);
+    const { cents } = value as { readonly cents: number };
+    await tables.apply(address, {
+      messages: [
+        pay(own, other, 7),
+        pay(other, own, 7),
+        pay(own, other, 9_999),
+        pay(own, other, 31),
+      ],
+    });
+    const entry = (amount: number, before: number, after: number): string =>
+      `dev0 [^{]*pay \\{"cents":${amount},[^}]*\\}\\s+cents ${before}\\s+cents ${after}\\s`;
+    const entries = [
+      entry(31, cents, cents - 31),
+      entry(7, cents - 7, cents),
+      entry(7, cents, cents - 7),
+    ];
+    await open(links.row(address, `accounts:${own}`));
+    await shows(
+      'History',
+      new RegExp(`Verified.*${entries.join('.*')}.*addInterest.*importAccounts.*no row`, 's'),
+    );
+    expect(await card('History').innerText()).not.toContain('9999');
+    await accessible('history');
+    await card('History').getByRole('link', { name: 'pay' }).first().click();
+    await shows('Call', /Verified.*applied.*dev0.*cents 31.*Position\s+1\.4/s);
+    expect(await savedProof()).toMatchObject({
+      kind: 'outcome',
+      key: 'pay',
+      reply: `{"reply":{"left":${cents - 31}}}`,
+    });
+
+    await browser.context.route(/\/transitions\/\d+\/program/, async (route) => {
+      const unknown = route
+        .request()
+        .url()
+        .replace(/\d+\/program/, '9999/program');
+      await route.fulfill({ response: await route.fetch({ url: unknown }) });
+    });
+    await page.goBack();
+    await shows(
+      'History',
+      new RegExp(`not be run again\\.\\s+cents ${cents}\\s+cents ${cents - 31}\\s`),
+    );
   });
 
   test('a search finds a collection, an account and a validator by their names', async () => {

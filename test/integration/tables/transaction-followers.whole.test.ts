@@ -6,6 +6,7 @@
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { tableCommands } from '../../../node/cli/table/table.ts';
@@ -125,6 +126,14 @@ async function inDatabase<T>(target: string, work: (database: MirrorDatabase) =>
 const query = (target: string, sql: string) =>
   inDatabase(target, (database) => database.query<Record<string, string | null>>(sql));
 
+function changedRows(earlier: Map<string, unknown>, later: Map<string, unknown>): Set<object> {
+  const changes = [...new Set([...earlier.keys(), ...later.keys()])].map((key) => {
+    const [before = null, after = null] = [earlier.get(key), later.get(key)];
+    return { op: after === null ? 'd' : before === null ? 'c' : 'u', key, before, after };
+  });
+  return new Set(changes.filter(({ before, after }) => !isDeepStrictEqual(before, after)));
+}
+
 test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]))(
   'random transactions equal their model, with seed %i and %i seats',
   async (seed, count) => {
@@ -146,6 +155,7 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
     const versions = [{}, snapshot()];
     const messages: { version: number; place: number; cause: unknown; [field: string]: unknown }[] =
       [];
+    const changesOfCalls: object[] = [];
     const orders: EndedOrder[] = [];
     const failing = ['refuse', 'throw', 'loop', 'deep'].map(
       (verb): ScriptedLine => [
@@ -170,7 +180,9 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
         const version = record.version + 1;
         for (const [at, line] of lines.entries()) {
           const context = { writer: hex(writer), timeMs: record.timeMs };
+          const earlier = new Map(rows);
           const [kind, value] = modelTransaction(rows, line, context);
+          changesOfCalls.push(changedRows(earlier, rows));
           const end =
             kind === 'done'
               ? { cause: null, refusal: null, reply: value }
@@ -196,16 +208,21 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
 
     // This follower starts without rows, and runs the program in its own thread, as a browser does.
     const watched: object[] = [];
+    const watchedChanges: object[] = [];
     const followed: Record<string, unknown> = { ...versions[1] };
     for await (const { version, orders, changes } of tables.watch('t', { since: 1, once: true })) {
       for (const { place, entry, messages } of orders)
-        for (const one of messages) watched.push({ version, place, entry, ...one });
+        for (const { changes: own, ...one } of messages) {
+          watched.push({ version, place, entry, ...one });
+          watchedChanges.push(new Set(own));
+        }
       for (const { key, after } of changes)
         if (after === null) delete followed[key];
         else followed[key] = after;
       expect(followed, `version ${version}`).toEqual(versions[version]);
     }
     expect(watched).toEqual(messages);
+    expect(watchedChanges).toEqual(changesOfCalls);
     // The command does the same with a sandbox process.
     const { out } = await command('table watch t --since 1 --once');
     const events = out
@@ -217,6 +234,21 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
         type === 'message' ? [{ ...rest, place: order }] : [],
       ),
     ).toMatchObject(messages);
+    expect(
+      events.flatMap(({ type, changes }) => (type === 'message' ? [new Set(changes)] : [])),
+    ).toEqual(changesOfCalls);
+    const logged = JSON.parse((await command('table log t --at 2 --json')).out).data.messages;
+    expect(logged.map(({ changes }: { changes: object[] }) => new Set(changes))).toEqual(
+      changesOfCalls.filter((_, at) => messages[at]!.version === 2),
+    );
+    const [{ key, before, after }] = logged.flatMap(
+      ({ changes }: { changes: object[] }) => changes,
+    );
+    const { line } = logged.find(({ changes }: { changes: object[] }) => changes.length > 0);
+    const texts = [before, after].map((value) => (value === null ? 'none' : JSON.stringify(value)));
+    expect((await command('table log t --at 2')).out).toContain(
+      `\n  call 1.${line} changed ${JSON.stringify(key)}: ${texts.join(' -> ')}\n`,
+    );
 
     const file = join(directory, `${seed}.db`);
     await mirror(table, file, 1);
@@ -353,7 +385,7 @@ test('outcomes are flushed before the vote, and reach every node and every view'
     ]);
   }
   expect((await command('table log echo --at 3')).out).toMatch(
-    /applied, reply "<b><b>"\n.*refused: no.*\n.*threw: TypeError/,
+    /applied, reply "<b><b>"\n {2}call 1\.1 changed .* -> 2\n.*refused: no.*\n.*threw: TypeError/,
   );
   const { headers, body } = await fetch(`${url}/v1/tables/${hex(table)}/transitions/3/batch`);
   await body!.cancel();

@@ -210,6 +210,25 @@ describe('a result', () => {
     expect(isAccepted({}, notes)).toBe(false);
   });
 
+  test('has the writes of each message only if they were asked for, and within its bytes', () => {
+    const isReported = (writes: unknown) =>
+      answers(
+        {
+          kind: 'transact',
+          programPath: '',
+          task: { ...task, reportsWrites: true },
+          rows,
+          explains: false,
+        },
+        { kind: 'transacted', result: { ...honest, writes }, notes: [] } as TaskResult,
+      );
+    const write = ['a', '1'];
+    expect(isReported([[write], []])).toBe(true);
+    expect(isAccepted({ writes: [[write], []] })).toBe(false);
+    const lies = [undefined, 'ab', [[write]], new Array(2), [[write], [write]], [[['a', 1]], []]];
+    expect(lies.map(isReported)).toEqual(lies.map(() => false));
+  });
+
   test('with notes that nobody has asked for is refused', () => {
     expect(isAccepted({}, [note], false)).toBe(false);
   });
