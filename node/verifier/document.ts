@@ -17,6 +17,7 @@ import type { ProvedAnswer } from './answer.ts';
 import { explanationDocument } from './explain/explain.ts';
 import type { JobReport } from './jobs/chain.ts';
 import { entryDocument } from './state-entry.ts';
+import { type CallWords, callWords } from './tables/call-words.ts';
 import { statementDocument } from './tables/row-statement.ts';
 import type { TableFields } from './tables/table.ts';
 import { idText } from './tables/table-facts.ts';
@@ -174,9 +175,22 @@ function tableDocument(proved: NonNullable<TableFields['proved']>): JsonFields {
   }
   if (proved.kind === 'outcome') {
     const reply = parseJson(proved.reply ?? 'null');
-    return { ...fields, message: parseJson(proved.message), reply };
+    const words = callWords(proved);
+    return {
+      ...fields,
+      message: parseJson(proved.message),
+      reply,
+      call: words && callDocument(words),
+    };
   }
   return { ...fields, value: proved.value === null ? null : parseJson(proved.value) };
+}
+
+function callDocument(words: CallWords): JsonFields {
+  const [input, signed, result] = [words.input, words.signed, words.result].map((text) =>
+    parseJson(text ?? 'null'),
+  );
+  return { ...words, input, signed, result };
 }
 
 function answerDocument({ message, program, ...answer }: ProvedAnswer): JsonFields {

@@ -19,7 +19,7 @@ export type ProvedSubmitter = {
   readonly tookPart: boolean;
 };
 
-function nameOf(key: string, trust: Trust | null): string | null {
+export function nameOf(key: string, trust: Trust | null): string | null {
   const names = trust?.kind === 'checkpoint' ? trust.names : undefined;
   return names?.find((one) => one.key === key)?.name ?? null;
 }

@@ -18,7 +18,7 @@ const isIdentifier = (detail: string): boolean =>
 const isRoutine = ({ name, text }: Fact): boolean =>
   name === 'read with' && text === '{"allColumns":true}';
 
-const accountRows = /^(submitter|owner|writer)$/;
+const accountRows = /^(submitter|owner|writer|caller)$/;
 /** The rows of a proof in which a long word is a hash. Values and answers are never shortened. */
 const hashRows = /^(table|version|before|after|from|to|program|batch|machine|for)$/;
 

@@ -21,6 +21,7 @@ import { counted, oneLine } from '../../base/text.ts';
 import type { AccountInRole, Fact, ProvedOutcome } from '../evidence.ts';
 import { accountText } from '../submitters.ts';
 import { dateText } from '../text.ts';
+import { type CallWords, callWords } from './call-words.ts';
 import { controlText } from './control-text.ts';
 import { mayHaveTransactions, receiptLimitText } from './refusals.ts';
 
@@ -188,7 +189,9 @@ type ReportedEnd = Omit<ProvedOutcome, 'facts'> & {
   readonly texts: Readonly<Record<string, string>>;
 };
 
-function requestWithoutEffect(request: SignedOutcome, reply: string): ReportedEnd {
+type ReplyTexts = ReportedEnd['texts'];
+
+function requestWithoutEffect(request: SignedOutcome, reply: ReplyTexts): ReportedEnd {
   const { status, reason, signer, repeated } = request;
   const what = signedOutcomeText(request);
   if (status === 'done')
@@ -196,7 +199,7 @@ function requestWithoutEffect(request: SignedOutcome, reply: string): ReportedEn
       title: 'signed request repeated',
       summary: `This message is ${what}, so it did not change the table.`,
       warnings: ['The signed request was applied by an earlier message. Do not count it twice.'],
-      texts: { outcome: `no effect: ${what}`, reply },
+      texts: { outcome: `no effect: ${what}`, ...reply },
     };
   return {
     title: `signed request ${repeated ? 'repeated' : 'without effect'}`,
@@ -206,7 +209,8 @@ function requestWithoutEffect(request: SignedOutcome, reply: string): ReportedEn
   };
 }
 
-function endOfMessage({ cause, refusal, reply, request }: ProvedAs<'outcome'>): ReportedEnd {
+function endOfMessage(proved: ProvedAs<'outcome'>, words: CallWords | null): ReportedEnd {
+  const { cause, refusal, request } = proved;
   if (cause !== null)
     return {
       title: 'transaction without effect',
@@ -214,26 +218,49 @@ function endOfMessage({ cause, refusal, reply, request }: ProvedAs<'outcome'>): 
       failure: `the transaction ${cause === 'refused' ? 'was refused' : 'failed'}`,
       texts: { outcome: `no effect: ${causeTexts[cause]}`, reason: JSON.stringify(refusal) },
     };
+  const reply: ReplyTexts =
+    words?.result == null
+      ? { reply: proved.reply! }
+      : { result: words.result, ...(request && { signer: request.signer }) };
   if (request && (request.status !== 'done' || request.repeated))
     return requestWithoutEffect(request, reply);
+  if (words?.repeated)
+    return {
+      title: 'transaction repeated',
+      summary: 'The program replied with the result of an earlier call that had the same id.',
+      warnings: ['The call was applied by an earlier message. Do not count it twice.'],
+      texts: { outcome: 'a repeat of a call that was applied earlier', ...reply },
+    };
   return {
     title: 'transaction applied',
     summary: 'The network applied this message to the table, and the program gave this reply.',
-    texts: { outcome: 'applied', reply },
+    texts: { outcome: 'applied', ...reply },
   };
 }
 
-export function messageOutcome(proved: ProvedAs<'outcome'>): ProvedOutcome {
+function callTexts({ operation, input, id, createdMs, signed }: CallWords): ReportedEnd['texts'] {
+  return {
+    operation: JSON.stringify(operation),
+    input: input ?? 'none',
+    ...(id !== null && {
+      id: `${JSON.stringify(id)}, which its caller dated ${dateText(createdMs!)}`,
+    }),
+    ...(signed !== null && { request: signed }),
+  };
+}
+
+export function messageOutcome(proved: ProvedAs<'outcome'>, trust: Trust | null): ProvedOutcome {
   const { record, order, line, key, message } = proved;
-  const { title, texts, ...end } = endOfMessage(proved);
+  const words = callWords(proved);
+  const { title, texts, ...end } = endOfMessage(proved, words);
   return {
     ...end,
     title: `${title} in version ${record.version + 1}`,
     facts: factsOf({
+      caller: accountText(hex(record.writer), trust),
       began: dateText(record.timeMs),
       line: `${line} of ${record.messages}, in ${orderText(record, order)}`,
-      key: JSON.stringify(key),
-      message,
+      ...(words === null ? { key: JSON.stringify(key), message } : callTexts(words)),
       ...texts,
     }),
   };
