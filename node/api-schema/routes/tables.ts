@@ -78,6 +78,19 @@ const rowMessagesSchema = z
   .openapi('RowMessages');
 export type RowMessagesView = z.infer<typeof rowMessagesSchema>;
 
+/** An archive indexes no longer id. */
+export const callIdLengthMax = 256;
+/** A client downloads the log of each candidate. */
+export const callCandidateCountMax = 32;
+const callCandidatesSchema = z
+  .object({
+    /** The numbers of completed transitions, the earliest first. */
+    candidates: z.array(z.number().int().min(0)).max(callCandidateCountMax),
+    /** Up to this many transitions are missing from the archive, or are incomplete. */
+    incomplete: z.number().int().min(0),
+  })
+  .openapi('CallCandidates');
+
 const watchNoticeSchema = z
   .object({
     /** True if the table has another program, or was deleted. The spans are then not compared. */
@@ -204,6 +217,32 @@ export const tableDeclarations = {
     params: ofTransition,
     answers: { 200: { description: 'The bytes that the record names.', content: bytesContent } },
     problems: [404, 503],
+  },
+  transitionOrders: {
+    method: 'get',
+    path: '/v1/tables/{address}/transitions/{number}/orders',
+    summary: 'The proofs of all orders that a completed group ran',
+    params: ofTransition,
+    answers: {
+      200: {
+        description:
+          'The list `[receipt, entries]`: the receipt of the group, and `[value, mapProof]` for each order, by place. With these two fields and the key and path of the order, the state proof in the receipt becomes that of the order.',
+        content: cborContent,
+      },
+    },
+    problems: [404, 429, 503],
+  },
+  tableCalls: {
+    method: 'get',
+    path: '/v1/tables/{address}/calls',
+    summary: 'The transitions that may have a call with an id; only on an archive (not verified)',
+    params: ofTable,
+    query: z.strictObject({ id: z.string().max(callIdLengthMax) }),
+    answers: jsonAnswer(
+      `At most ${callCandidateCountMax} candidates. If there are more, the node chooses the earliest calls that took effect, then their repeats, and then refused calls.`,
+      callCandidatesSchema,
+    ),
+    problems: [404, 409],
   },
   orderReceipt: {
     method: 'get',

@@ -1,21 +1,30 @@
 /** What a feed asks its node for. Everything is verified here, and null means that the node lacks it. */
 
 import { sameBytes } from '../../../protocol/bytes.ts';
+import { tryDecode } from '../../../protocol/codec/codec.ts';
 import type { TableHead, TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { separatorOf } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid, verifyListBlob } from '../../../protocol/merkle/blob.ts';
+import { mapPath } from '../../../protocol/merkle/map.ts';
+import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { checkTerms } from '../../../protocol/receipt/state/terms.ts';
 import { headTerms } from '../../../protocol/receipt/table/audit.ts';
+import { tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import { type TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { viewOfWitness } from '../../../protocol/table/trie/witness.ts';
+import {
+  hasOrderProofs,
+  orderProofsCodec,
+  provedOrderKeys,
+} from '../../api-schema/order-proofs.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { provedBy } from '../http/any-node.ts';
 import { currentRead } from '../http/latest.ts';
 import { lagCheck } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
 import { stateProofIn } from '../tables/read/many-rows.ts';
-import { provedRecord, wrongAnswer } from '../tables/read/read.ts';
+import { audited, provedRecord, wrongAnswer } from '../tables/read/read.ts';
 import type { VersionName } from '../tables/read/version.ts';
 import { fromAnyNode, provedEntry, readLatest } from '../tables/recency.ts';
 import type { TableSession } from '../tables/session.ts';
@@ -35,6 +44,8 @@ export type FeedSource = {
   /** The log or the batch that a record names. */
   readonly input: (record: TransitionRecord) => Promise<Uint8Array | null>;
   readonly program: (record: TransitionRecord) => Promise<Uint8Array | null>;
+  /** The state proofs of all orders that a completed group ran, by place. Empty for any other record. */
+  readonly orders: (record: TransitionRecord) => Promise<readonly Uint8Array[] | null>;
   readonly list: (version: number, root: Uint8Array) => Promise<Uint8Array | null>;
   readonly page: (version: number, index: number, page: TablePage) => Promise<Uint8Array | null>;
   /** It matches the root, but may answer only some of the queries. */
@@ -67,6 +78,23 @@ export async function fetchTop(
     new TrieView(separatorOf((await source.head()).head), null);
   if (!sameBytes(view.root, root)) throw gapError(`the rows of version ${version}`);
   return view;
+}
+
+/** The signatures are checked once, in the group's receipt. */
+async function provedOrders(
+  session: TableSession,
+  table: Uint8Array,
+  record: TransitionRecord,
+): Promise<readonly Uint8Array[]> {
+  const found = tryDecode(orderProofsCodec, await session.ask.orderProofs(table, record.number));
+  if (found === null) throw wrongAnswer('malformed proofs of orders');
+  audited(session, table, found.receipt);
+  const shared = stateProofCodec.decode(tableProofCodec.decode(found.receipt).state);
+  const keys = provedOrderKeys({ table, record }, shared.final.stateRoot, found.entries);
+  if (keys === null) throw wrongAnswer('proofs that are not those of the orders of the group');
+  return keys.map((key, place) =>
+    stateProofCodec.encode({ ...shared, ...found.entries[place]!, key, path: mapPath(key) }),
+  );
 }
 
 type SourceRead<T> = (session: TableSession) => Promise<T>;
@@ -122,6 +150,8 @@ export function nodeSource(
         : blob('a batch', batch.cid, ({ ask }) => ask.batch(table, number, inputBytesMax)),
     program: ({ number, program }) =>
       blob('a program', program!, ({ ask }) => ask.program(table, number)),
+    orders: async (record) =>
+      hasOrderProofs(record) ? optional((one) => provedOrders(one, table, record)) : [],
     list: (version, root) =>
       optional(async ({ ask }) => {
         const bytes = await ask.list(table, version);

@@ -9,6 +9,7 @@ import { pageLimits } from '../../../protocol/table/encoding/page.ts';
 import { roundBytesMax } from '../../../protocol/table/encoding/rounds.ts';
 import type { TrieQuery } from '../../../protocol/table/trie/view.ts';
 import { answerBytesMax, queriesCodec } from '../../../protocol/table/trie/witness.ts';
+import { orderProofsCodec } from '../../api-schema/order-proofs.ts';
 import { orderResultCodec, orderResultType } from '../../api-schema/order-result.ts';
 import { heldMsMax, type RouteDeclaration } from '../../api-schema/routes/declaration.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
@@ -61,6 +62,11 @@ function plainEndpoints(node: Client, asking: Asking) {
       bytes(routes.transitionBatch, at(table, { number }), bytesMax),
     program: (table: Uint8Array, number: number) =>
       bytes(routes.transitionProgram, at(table, { number }), programBytesMax),
+    /** In the form of `orderProofsCodec`. */
+    orderProofs: (table: Uint8Array, number: number) =>
+      bytes(routes.transitionOrders, at(table, { number }), orderProofsCodec.bytesMax),
+    callsWithId: async (table: Uint8Array, id: string) =>
+      (await json(routes.tableCalls, { ...at(table, {}), query: { id } })).candidates,
     /** Empty if the order is still waiting. */
     order: (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
       const request = { ...at(table, { writer: hex(writer), tag }), query: { waitMs } };

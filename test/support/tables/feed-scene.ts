@@ -58,6 +58,7 @@ export function feedOf(record: TransitionRecord, changes: Partial<FeedSource>, o
     record: async () => ({ record, proof }),
     input: async ({ batch }) => (batch === null ? new Uint8Array(0) : world.host.get(batch.cid)),
     program: async () => new Uint8Array(1),
+    orders: async () => null,
     list: async (_, cid) => world.host.get(cid),
     page: async (_, __, { cid }) => world.host.get(cid),
     witness: async (_, cid, queries) => world.host.view(cid, queries),
