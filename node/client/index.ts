@@ -121,6 +121,7 @@ export type { AuditedTable, TableAuditOptions } from './tables/read/audit.ts';
 export type { ManyRows } from './tables/read/many-rows.ts';
 export type { OutcomeProof } from './tables/read/outcome-proof.ts';
 export type { TransactionReply } from './tables/read/outcomes.ts';
+export type { CallPosition, CallProof, WantedCall } from './tables/read/prove-call.ts';
 export type { RangeOptions, RowRange } from './tables/read/range.ts';
 export type { TableRefusal, VerifiedRow } from './tables/read/read.ts';
 export type { RowStatement } from './tables/read/statements.ts';

@@ -4,6 +4,7 @@ import { sameBytes } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import { parseJson } from '../../../../protocol/json.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
+import type { TaggedProof } from '../../../../protocol/receipt/table/audit.ts';
 import { issueOutcomeProof } from '../../../../protocol/receipt/table/proof.ts';
 import type { SignedOutcome } from '../../../../protocol/receipt/table/signed-outcome.ts';
 import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
@@ -72,10 +73,21 @@ export async function proveOutcome(
       `expected a position from 1 to ${record.messages}, which counts the messages of the order, and not the lines of a file`,
     );
   const outcomes = await outcomesOf(session, table, { record, order, receipt });
-  const proof = issueOutcomeProof(stateProofIn(receipt), outcomes, position);
-  const proved = audited(session, table, proof);
+  const audit = (proof: Uint8Array): TaggedProof => audited(session, table, proof);
+  return auditedOutcome(audit, stateProofIn(receipt), outcomes, position);
+}
+
+/** Makes the proof from the state proof of the order's entry, and returns only what its audit shows. */
+export function auditedOutcome(
+  audit: (proof: Uint8Array) => TaggedProof,
+  state: Uint8Array,
+  outcomes: OrderOutcomes,
+  position: number,
+): OutcomeProof {
+  const proof = issueOutcomeProof(state, outcomes, position);
+  const proved = audit(proof);
   assert(proved.kind === 'outcome', 'a proof is of the kind that was issued');
-  const { key, refusal, cause, request } = proved;
+  const { record, key, refusal, cause, request } = proved;
   const message = parseJson(proved.message);
   const reply = parseJson(proved.reply ?? 'null');
   return {
