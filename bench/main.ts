@@ -46,6 +46,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   migration: async () => (await import('./tables/migration/migration.ts')).migration,
   devLoop: async () => (await import('./tables/dev-loop.ts')).devLoop,
   paymentsOverload: async () => (await import('./tables/payments-overload.ts')).paymentsOverload,
+  archive: async () => (await import('./tables/archive.ts')).archive,
   growth: async () => (await import('./tables/growth.ts')).growth,
   watchers: async () => (await import('./tables/watchers.ts')).watchers,
   quiet: async () => (await import('./tables/quiet.ts')).quiet,

@@ -3,12 +3,18 @@ import { statSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import {
+  type OrderEntries,
+  orderEntriesCodec,
+  orderProofsCodec,
+} from '../../node/api-schema/order-proofs.ts';
 import { wait } from '../../node/base/async.ts';
 import { nativeKeys } from '../../node/base/crypto.ts';
 import type { TableRow } from '../../node/client/index.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
 import { openTableJournal } from '../../node/validator/tables/journal/journal.ts';
 import { unhex } from '../../protocol/bytes.ts';
+import { tryDecode } from '../../protocol/codec/codec.ts';
 import { devAccountSeed } from '../../protocol/receipt/trust/dev-keys.ts';
 import {
   newPlace,
@@ -109,14 +115,20 @@ async function journalCost(
   const get = async (number: number, what: string) =>
     (await fetch(`${tableUrl}/transitions/${number}/${what}`)).bytes();
   const all = new Array<readonly number[]>(repeatCount).fill(numbers).flat();
-  const entries: { receipt: Uint8Array; input: Uint8Array }[] = [];
+  const entries: { receipt: Uint8Array; input: Uint8Array; orders: OrderEntries }[] = [];
   const usedMs = async (act: () => Promise<unknown>) => {
     const before = childrenCpu(pid).allMs;
     return { ...(await take(act)), usedMs: childrenCpu(pid).allMs - before };
   };
   const served = await usedMs(async () => {
-    for (const number of all)
-      entries.push({ receipt: await get(number, 'receipt'), input: await get(number, 'batch') });
+    for (const number of all) {
+      const orders = tryDecode(orderProofsCodec, await get(number, 'orders'))?.entries ?? [];
+      entries.push({
+        receipt: await get(number, 'receipt'),
+        input: await get(number, 'batch'),
+        orders,
+      });
+    }
   });
   const idle = await usedMs(() => wait(served.ms));
   const journal = await openTableJournal({
@@ -136,7 +148,11 @@ async function journalCost(
   const addedMs = selfCpuMs() - before;
   await journal.close();
   const bytes = entries.reduce(
-    (sum, { receipt, input }) => sum + receipt.length + gzipSync(input).length,
+    (sum, { receipt, input, orders }) =>
+      sum +
+      receipt.length +
+      gzipSync(input).length +
+      gzipSync(orderEntriesCodec.encode(orders)).length,
     0,
   );
   return { ms: (served.usedMs - idle.usedMs + addedMs) / repeatCount, bytes: bytes / repeatCount };
@@ -214,7 +230,7 @@ export function* bankRows(count: number): Generator<TableRow> {
 /**
  * Both mirrors are paused during the writes, and then catch up in turn. The followed bytes are all
  * that the node sends, with HTTP headers. Rates vary too much to show the journal's cost, so that is
- * the processor time to issue each receipt, read each log and append them. It needs Debian's
+ * the processor time to issue each receipt, read each log and the proofs of its orders, and append them. It needs Debian's
  * `postgresql`.
  * The baseline of the followed bytes is the changed rows as lines of JSON.
  */

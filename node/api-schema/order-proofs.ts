@@ -13,6 +13,9 @@ import { mapProofShape, verifyMapProof } from '../../protocol/merkle/proof.ts';
 import { tableProofCodec } from '../../protocol/receipt/table/proof.ts';
 import { groupOrderCountMax } from '../../protocol/table/encoding/orders.ts';
 
+/** The length of the longest id by which an archive finds a call. */
+export const callIdLengthMax = 256;
+
 /** A full group needs less than 1 MiB. */
 const entriesBytesMax = 4 * 1024 * 1024;
 const entriesShape = list(

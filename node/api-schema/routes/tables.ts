@@ -8,6 +8,7 @@ import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { offerBytesMax } from '../../../protocol/table/trie/pages.ts';
 import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
+import { callIdLengthMax } from '../order-proofs.ts';
 import { orderResultType } from '../order-result.ts';
 import { bytesType, cborType, latestPageOf, pageOf } from '../schemas.ts';
 import {
@@ -78,8 +79,6 @@ const rowMessagesSchema = z
   .openapi('RowMessages');
 export type RowMessagesView = z.infer<typeof rowMessagesSchema>;
 
-/** An archive indexes no longer id. */
-export const callIdLengthMax = 256;
 /** A client downloads the log of each candidate. */
 export const callCandidateCountMax = 32;
 const callCandidatesSchema = z
@@ -242,7 +241,7 @@ export const tableDeclarations = {
       `At most ${callCandidateCountMax} candidates. If there are more, the node chooses the earliest calls that took effect, then their repeats, and then refused calls.`,
       callCandidatesSchema,
     ),
-    problems: [404, 409],
+    problems: [404, 409, 503],
   },
   orderReceipt: {
     method: 'get',

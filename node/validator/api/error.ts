@@ -46,6 +46,8 @@ const messages = {
   API_MACHINE_UNKNOWN: (detail: { address: string }) => `there is no machine at ${detail.address}`,
   API_TABLE_FORMAT: (detail: { format: number }) =>
     `this version has table format ${detail.format}, for which this route does not exist`,
+  API_NOT_ARCHIVE: () =>
+    'this node is not an archive, so it cannot find a call by its id; ask an archive, or use a mirror',
   API_TABLE_UNKNOWN: (detail: { what: string }) => `there is ${detail.what}`,
   API_TABLE_UNAVAILABLE: (detail: { cid: string; note?: string }) =>
     `neither this node nor a holder can provide ${detail.cid}${detail.note ? `; ${detail.note}` : ''}`,
@@ -124,6 +126,7 @@ export const apiStatuses: Readonly<Record<ApiServerErrorDetail['code'], number>>
   API_EXPIRY_NOT_KEPT: 404,
   API_MACHINE_UNKNOWN: 404,
   API_TABLE_FORMAT: 409,
+  API_NOT_ARCHIVE: 409,
   API_TABLE_UNKNOWN: 404,
   API_TABLE_UNAVAILABLE: 503,
   API_BLOB_UNKNOWN: 404,

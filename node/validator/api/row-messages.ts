@@ -23,7 +23,7 @@ function* mayAddress(input: Uint8Array, key: string): Paced<boolean> {
 }
 
 export async function searchRowMessages(
-  journal: NodeTables['journal'],
+  journal: Pick<NodeTables['journal'], 'receiptBefore' | 'input'>,
   { table, head, key, before }: Omit<RowSearch, 'store'>,
   signal: AbortSignal,
   limits = { ...searchLimits, bytes: 8 * searchedInputBytesMax },

@@ -25,12 +25,14 @@ import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
+import { orderProofsCodec } from '../../api-schema/order-proofs.ts';
 import {
   attachedLogBytesMax,
   orderResultCodec,
   orderResultType,
 } from '../../api-schema/order-result.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
+import { callCandidateCountMax } from '../../api-schema/routes/tables.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
 import {
   cidView,
@@ -39,7 +41,7 @@ import {
   type TransitionView,
   transitionView,
 } from '../../api-schema/table-views.ts';
-import { isSliceOver, nextSlice, withTimeout } from '../../base/async.ts';
+import { isSliceOver, nextSlice, poll, withTimeout } from '../../base/async.ts';
 import { isDefinitionProgram } from '../../program/definition-mark.ts';
 import { recordOfReceipt } from '../tables/journal/journal.ts';
 import { places } from './body.ts';
@@ -62,6 +64,7 @@ export function tableRoutes(deps: ApiDeps): readonly Route[] {
     definitionRoute(deps, reader),
     ...transitionRoutes(deps, reader),
     ...orderRoutes(deps, reader),
+    ...callRoutes(deps),
     rowRoute(deps, reader),
     ...rowHistoryRoutes(deps, reader),
     ...versionRoutes(deps, reader),
@@ -228,7 +231,11 @@ function transitionRoutes({ node, stateProof }: ApiDeps, reader: TableReader): r
       // Only a completed transition shows that the blob is a program, and not someone's input file.
       if (program === null || outcome.kind !== 'done')
         unknown(`no program that transition ${params.number} ran`);
-      return bytesResponse(await reader.blob(table, program, request.signal), bytesType);
+      const archived = await node.tables.journal.program(program);
+      return bytesResponse(
+        archived ?? (await reader.blob(table, program, request.signal)),
+        bytesType,
+      );
     }),
     route(routes.transitionRefusals, async ({ params, request }) => {
       const refusals = refusalsOf(reader, recordAt(params));
@@ -308,6 +315,37 @@ function orderRoutes({ node, stateProof }: ApiDeps, reader: TableReader): readon
       const entry = read();
       if (entry?.kind !== 'ended') unknown(`no outcomes of transactions with the tag ${order.tag}`);
       return bytesResponse(await readOutcomes(order.table, entry, signal), cborType);
+    }),
+  ];
+}
+
+/** Maximum concurrent reads of the proofs of orders. One that the journal cannot answer reads a log. */
+const orderProofReadCountMax = 16;
+
+function callRoutes({ node }: ApiDeps): readonly Route[] {
+  const reads = places(orderProofReadCountMax, 'reads of the proofs of orders');
+  return [
+    route(routes.transitionOrders, ({ params: { address, number } }) =>
+      reads(async () => {
+        const proofs = await node.tables.orderProofs(tableAt(node, address).table, number);
+        if (proofs === null) unknown(`no proof of the orders of transition ${number} on this node`);
+        return bytesResponse(orderProofsCodec.encode(proofs), cborType);
+      }),
+    ),
+    route(routes.tableCalls, async ({ params, query }) => {
+      const { journal } = node.tables;
+      const { table, head } = tableAt(node, params.address);
+      if (!journal.isArchive) throw new ApiServerError({ code: 'API_NOT_ARCHIVE' });
+      // A caller may ask as soon as its write has returned.
+      const unwritten = () => Math.max(0, head.transitions - (journal.next(table) ?? 0));
+      await poll(() => unwritten() === 0 || undefined, { intervalMs: 20, timeoutMs: arrivalMsMax });
+      const incomplete = journal
+        .holes(table)
+        .reduce((sum, { from, to }) => sum + to - from, unwritten());
+      const found = await journal.callsWithId(table, query.id, callCandidateCountMax);
+      if (found === null)
+        throw new ApiServerError({ code: 'API_TOO_SLOW', what: 'reading the journal' });
+      return json({ candidates: [...new Set(found)].sort((a, b) => a - b), incomplete });
     }),
   ];
 }

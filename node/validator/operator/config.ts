@@ -239,7 +239,7 @@ export const configSchema = z.strictObject({
       .boolean()
       .default(true)
       .describe(
-        'Whether a node that is far behind skips to a snapshot, which leaves a gap in its history.',
+        'Whether a node that is far behind skips to a snapshot, which leaves a gap in its history. With false, and without keep_days, the node is an archive, and also keeps the history of all tables.',
       ),
   }),
   sandboxes: z.strictObject({

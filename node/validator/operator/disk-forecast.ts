@@ -52,7 +52,8 @@ export async function measureDisk({ node, config, paths }: ServerDeps): Promise<
     atMs: Date.now(),
     ...(await diskSpace(paths.data)),
     blobs: node.blobs.bytes(),
-    journal: await folderBytes(join(paths.data, 'journal')),
+    // The journal of an archive has no quota, so it counts as other use.
+    journal: node.tables.journal.isArchive ? 0 : await folderBytes(join(paths.data, 'journal')),
     quotas: { blobs: quotaBytes, journal: quotaBytes * journalShare },
   };
 }

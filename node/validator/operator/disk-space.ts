@@ -10,7 +10,7 @@ export const freeBytesLow = 4 * 1024 ** 3;
 export const freeBytesAdvised = 5 * 1024 ** 3;
 
 export const diskRemedy =
-  'Free some space. In config.toml, set or lower history.keep_days to prune old blocks, or lower blobs.quota_bytes.';
+  'Free some space. In config.toml, set or lower history.keep_days to prune old blocks, or lower blobs.quota_bytes. On an archive, history.keep_days also deletes the history of tables.';
 
 /** The disk of a directory: the bytes that are used, and those that are free for this user. */
 export async function diskSpace(

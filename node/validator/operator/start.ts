@@ -47,6 +47,7 @@ import { blobDirectoryOf, startNode, tableReadableOf } from '../runtime/node.ts'
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 import type { SnapshotHost } from '../runtime/snapshots/catch-up.ts';
 import { threadDeaths } from '../tables/trie/store/kernel-threads.ts';
+import { settleArchive } from './archive.ts';
 import { membershipOf, watchServedPeers } from './closed-network.ts';
 import type { Config } from './config.ts';
 import { OperatorError } from './error.ts';
@@ -200,6 +201,7 @@ async function startWith(options: ValidatorOptions, opened: OpenResources): Prom
     directory: paths.data,
     blobQuotaBytes: config.blobs.quota_bytes,
     blobKeepMs: blobKeepMs(config, genesis),
+    archive: await settleArchive(config, paths.data),
     scrubIntervalMs: 1_000 * config.blobs.page_scrub_seconds,
     log: noticeLines(log),
     fleet: fleet?.lanes,

@@ -67,6 +67,7 @@ import { readKept, refuseOtherKey } from '../storage/chain/recovery.ts';
 import { tableJobChanges } from '../storage/chain/table-jobs.ts';
 import { transactionChanges } from '../storage/chain/transaction-index.ts';
 import { StorageError } from '../storage/error.ts';
+import { isJournalRequest } from '../tables/journal/requests.ts';
 import { isTableRequest } from '../tables/page-store/requests.ts';
 import { createKeeper, type Driver, type DriverInput, drive, systemClock } from './driver.ts';
 import { keepSecondEnds } from './expiry.ts';
@@ -234,7 +235,8 @@ async function startWith(deps: NodeDeps): Promise<AnwansiNode> {
           );
         if (protocol === 'places') return deps.places.answer(body);
         if (isReportRequest(body)) return haltWatch.answer(body);
-        return isTableRequest(body) ? deps.tables.answer(body) : answerBlob(served, body);
+        if (isTableRequest(body) || isJournalRequest(body)) return deps.tables.answer(body);
+        return answerBlob(served, body);
       },
       seatPeers: () => seatPeers(deps, driver),
       reviewPeers: () => track(reviewConnections()),

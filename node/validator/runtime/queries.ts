@@ -7,6 +7,7 @@ import { admitJob } from '../../../protocol/job/admit.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
 import { recordCodec } from '../../../protocol/ledger/job-record.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import type { StateMap } from '../../../protocol/merkle/map.ts';
 import { ReceiptError } from '../../../protocol/receipt/error.ts';
 import { jobFault } from '../../../protocol/replica/block-content.ts';
 import { knownSeats } from '../../../protocol/replica/epoch.ts';
@@ -156,7 +157,7 @@ export function nodeApi(
       makeLaneProof(job, { genesis, store, ...(await certifiedChain(deps, driver)) }),
     tableJob: (id) => readTableJob(store, id),
     tableJobs: (table, span) => listTableJobs(store, table, span),
-    stateProof: (key) => finalStateProof(deps, driver, key),
+    stateProof: async (key) => (await finalStateProof(deps, driver, key)).proof,
     expiryProof: async (signed) =>
       deps.stored === null
         ? 'not-reached'
@@ -190,19 +191,17 @@ export function nodeApi(
   };
 }
 
+/** A state proof, and the state that it is from. */
 export async function finalStateProof(
   deps: NodeDeps,
   driver: Driver,
   key: Uint8Array,
-): Promise<Uint8Array> {
+): Promise<{ proof: Uint8Array; map: StateMap }> {
   const stored = await storedChain(deps, driver);
   const { chain, certificate } = stored ?? { chain: driver.state().final, certificate: null };
-  return stateProofOf(key, {
-    genesis: deps.rules.genesis,
-    store: deps.store,
-    chain,
-    certificate,
-  });
+  const { store, rules } = deps;
+  const proof = await stateProofOf(key, { genesis: rules.genesis, store, chain, certificate });
+  return { proof, map: chain.map };
 }
 
 /**

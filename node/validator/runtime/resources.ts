@@ -91,6 +91,8 @@ export type NodeOptions = HistoryOptions & {
   readonly blobQuotaBytes: number;
   /** How long the data of a job is kept after it ends. Default: until the space is needed. */
   readonly blobKeepMs?: number | undefined;
+  /** Makes the node keep the journals of tables forever, and uploaded batches for `batchKeepMs` if that is set. */
+  readonly archive?: { readonly batchKeepMs?: number | undefined } | undefined;
   /** The pause between two checks of all table pages on the disk. */
   readonly scrubIntervalMs?: number;
   /** For tests of tables in format 2. */
@@ -241,7 +243,8 @@ export async function openDeps(options: NodeOptions): Promise<NodeDeps> {
     journal: {
       directory: join(directory, 'journal'),
       bytesMax: quotaBytes * journalShare,
-      batchMs: options.blobKeepMs,
+      isArchive: options.archive !== undefined,
+      batchMs: options.archive ? options.archive.batchKeepMs : options.blobKeepMs,
     },
     noteFolder: damage.noteFolder,
     scrubIntervalMs: options.scrubIntervalMs,

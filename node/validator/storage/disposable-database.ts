@@ -10,6 +10,8 @@ export type DisposableOptions<Bytes> = {
   /** Created at the first `open`. Its subfolders are never touched. */
   readonly directory: string;
   readonly level: DatabaseOptions<Bytes, Bytes>;
+  /** Only the newest files up to this size are verified before it opens. Default: all. */
+  readonly checkedBytesMax?: number;
   /** Called after the database was deleted, to make the owner's other data agree with it. */
   readonly discarded: () => Promise<void>;
 };
@@ -31,9 +33,9 @@ export class DisposableDatabase<Bytes extends Uint8Array> {
 
   async open(): Promise<ClassicLevel<Bytes, Bytes>> {
     if (this.current !== null) return this.current;
-    const { directory, level } = this.#options;
+    const { directory, level, checkedBytesMax: bytesMax = Infinity } = this.#options;
     await makeFolder(directory, 0o700);
-    const check = { toleratesRows: false, needsLog: false, bytesMax: Infinity };
+    const check = { toleratesRows: false, needsLog: false, bytesMax };
     this.current = await withVerifiedTables(directory, check, async () => {
       const database = new ClassicLevel<Bytes, Bytes>(directory, level);
       await database.open();

@@ -55,7 +55,7 @@ const highWaterMarkBytes = 1024 * 1024;
 /** LevelDB's default. */
 const writeBufferSize = 4 * 1024 * 1024;
 /** A long chain has many gigabytes of tables, so a start verifies only the newest. */
-const defaultCheckedBytes = 128 * 1024 * 1024;
+export const defaultCheckedBytes = 128 * 1024 * 1024;
 
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
 

@@ -1,6 +1,7 @@
 /** What the rest of a node, such as its API, can ask about tables. */
 import type { TablePage } from '../../../protocol/table/encoding/page.ts';
 import type { TrieQuery, TrieView } from '../../../protocol/table/trie/view.ts';
+import type { OrderProofs } from '../../api-schema/order-proofs.ts';
 import type { RestoreState } from '../../api-schema/table-views.ts';
 import type { ListedTable, TableIndex } from './catalog.ts';
 import type { TableJournal } from './journal/journal.ts';
@@ -8,13 +9,8 @@ import type { TableHolding, TableRoot } from './keeping.ts';
 import type { PartCount } from './lane.ts';
 import type { PageMaintenance } from './maintenance.ts';
 import type { PageStore } from './page-store/page-store.ts';
-import type { WantedPage } from './supply.ts';
+import type { WantedPage, WantedTableBlob } from './supply.ts';
 import type { NodeTries } from './trie/tries.ts';
-
-export type WantedTableBlob = {
-  readonly cid: Uint8Array;
-  readonly bytesMax: number;
-};
 
 /** The id must come from the table's state or list. A null prefix means the list itself. */
 export type OfferedPage = WantedPage & { readonly bytes: Uint8Array };
@@ -63,7 +59,19 @@ export type NodeTables = {
   /** Our seat's progress in the job of a round; null unless it is running parts of it. */
   readonly ownParts: (job: Uint8Array) => PartCount | null;
   readonly eviction: PageStore['eviction'];
-  readonly journal: Pick<TableJournal, 'next' | 'receipt' | 'receiptBefore' | 'input'>;
+  readonly journal: Pick<
+    TableJournal,
+    | 'next'
+    | 'receipt'
+    | 'receiptBefore'
+    | 'input'
+    | 'program'
+    | 'isArchive'
+    | 'holes'
+    | 'callsWithId'
+  >;
+  /** Null unless the journal or the state has the proofs of all orders of that group. */
+  readonly orderProofs: (table: Uint8Array, number: number) => Promise<OrderProofs | null>;
   /** Bytes of a table's pages on this node: those it stores as a holder, and the total. */
   readonly bytes: (table: Uint8Array) => { readonly held: number; readonly all: number };
 };

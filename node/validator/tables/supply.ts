@@ -39,6 +39,13 @@ export type TableSupplyDeps = {
 /** How long to keep asking peers that report that they do not have something. */
 export type FetchTimeouts = Pick<PageFetch, 'signal' | 'fetchTimeoutMs' | 'waitsForPeers'>;
 
+export type WantedTableBlob = {
+  readonly cid: Uint8Array;
+  readonly bytesMax: number;
+  /** Default: `readTimeoutMs`. */
+  readonly fetchTimeoutMs?: number;
+};
+
 /** A null prefix means a small blob from a round, which has no holders. */
 export type WantedPage = { readonly cid: Uint8Array; readonly prefix: string | null };
 /** A table, and the setting that determines its number of holders. */

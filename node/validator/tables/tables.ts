@@ -3,7 +3,7 @@
  *
  * One transaction takes this path. `lane.ts` runs its group, if our seat is drawn, on the rows that `trie/`
  * opens. The lane puts the group's patch and log in the page store (`page-store/`), and votes. Once the new root is
- * final, `holder.ts` has `trie/` apply the patch, and `journal/` keeps the receipt and the log.
+ * final, `holder.ts` has `trie/` apply the patch, and `journal/` keeps the log and the proofs.
  *
  * - `keeping.ts` is the interface to a table's stored rows. `trie/` implements it for format 2, and `legacy/`
  *   for format 1. Only `conversion.ts` has both formats at once.
@@ -39,12 +39,10 @@ import { conversionFollower } from './conversion.ts';
 import { groupSeats } from './group-seats.ts';
 import { startHolder, type TableHolder } from './holder.ts';
 import { inputPinner } from './input-pins.ts';
+import type { EntryDeps } from './journal/entries.ts';
 import { openTableJournal, type TableJournalOptions } from './journal/journal.ts';
-import {
-  type JournalWriter,
-  type JournalWriterDeps,
-  startJournalWriter,
-} from './journal/writer.ts';
+import { isJournalRequest, journalAnswerer, PeerJournals } from './journal/requests.ts';
+import { type JournalWriter, startJournalWriter } from './journal/writer.ts';
 import type { FinalView, Keepings } from './keeping.ts';
 import { ownPartsOf, type TableLaneDeps } from './lane.ts';
 import { PartCertificates } from './lane-parts.ts';
@@ -72,13 +70,10 @@ export type TableKeeping = {
   readonly noteKey: (key: Uint8Array) => void;
   /** Pins what the tables need at startup. */
   readonly restore: (final: FinalView['chain']) => void;
-  readonly start: (
-    driver: Pick<Driver, 'state' | 'take'>,
-    stateProof: JournalWriterDeps['stateProof'],
-  ) => void;
+  readonly start: (driver: Pick<Driver, 'state' | 'take'>, prove: EntryDeps['prove']) => void;
   readonly follow: (final: FinalView) => void;
   readonly noteCertified: (certified: CertifiedEffect) => void;
-  /** Answers a peer's request about pages. */
+  /** Answers a peer's request about pages or the journal. */
   readonly answer: (body: Uint8Array) => Promise<Uint8Array>;
   readonly stop: () => Promise<void>;
   /** Call after the last lane and the last answer have finished. */
@@ -88,7 +83,7 @@ export type TableKeeping = {
 export type TableKeepingDeps = Pick<TableSupplyDeps, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
-  readonly journal: Pick<TableJournalOptions, 'directory' | 'bytesMax' | 'batchMs'>;
+  readonly journal: Pick<TableJournalOptions, 'directory' | 'bytesMax' | 'batchMs' | 'isArchive'>;
   /** Called with the directory of the pages or of the journal, if damaged files in it were discarded. */
   readonly noteFolder: (directory: string) => void;
   readonly scrubIntervalMs?: number | undefined;
@@ -132,7 +127,7 @@ async function openStores(deps: TableKeepingDeps, late: LateDeps) {
     failed: deps.failed,
     damaged: (table) => {
       deps.noteFolder(deps.journal.directory);
-      if (table !== null) late.journalWriter?.fill(table);
+      late.journalWriter?.fill(table);
     },
   }).catch(async (error: unknown) => {
     await pageStore.close();
@@ -158,10 +153,12 @@ async function connectTables(deps: TableKeepingDeps, late: LateDeps, signal: Abo
   };
   let proof = deps.peerProof;
   const proveSeat = () => (proof ??= seatProof(deps.rules.network, network.self, keys));
-  const answer: TableKeeping['answer'] = (body) =>
-    isTrieRequest(body)
-      ? answerTrieRequest(tries, body)
-      : answerTableRequest(pageStore, proveSeat, body);
+  const answerJournal = journalAnswerer(journal);
+  const answer: TableKeeping['answer'] = (body) => {
+    if (isJournalRequest(body)) return answerJournal(body);
+    if (isTrieRequest(body)) return answerTrieRequest(tries, body);
+    return answerTableRequest(pageStore, proveSeat, body);
+  };
   const seats = seatRequests(deps, keysOf, answer);
   const common = { pageStore, supply: tableSupply(supplyDeps), blobs, keys, failed, final };
   const look = (table: Uint8Array): void => late.holder.look(table);
@@ -197,7 +194,11 @@ function tableQueries(
   late: LateDeps,
   running: TableLaneDeps['running'],
 ): NodeTables {
-  const read: NodeTables['read'] = async (table, { cid, bytesMax }, signal) => {
+  const read: NodeTables['read'] = async (
+    table,
+    { cid, bytesMax, fetchTimeoutMs = readTimeoutMs },
+    signal,
+  ) => {
     if (!isCid(cid)) return null;
     if (sameBytes(cid, emptyBlobCid)) return new Uint8Array(0);
     const head = index.store().head(table).get();
@@ -207,7 +208,7 @@ function tableQueries(
       const [page] = await supply.pages(of, [{ cid, prefix: null }], { signal, fetchTimeoutMs: 0 });
       if (page != null) return page.length <= bytesMax ? page : null;
     }
-    return supply.blob(cid, bytesMax, { signal, fetchTimeoutMs: readTimeoutMs });
+    return supply.blob(cid, bytesMax, { signal, fetchTimeoutMs });
   };
   const trieRead = (asked: WantedTrie, signal: AbortSignal) => ({
     ...asked,
@@ -236,6 +237,7 @@ function tableQueries(
     ownParts: (job) => ownPartsOf(running, job),
     eviction: (table) => tries.eviction(table) ?? pageStore.eviction(table),
     journal,
+    orderProofs: async (table, number) => late.journalWriter?.orderProofs(table, number) ?? null,
     bytes: (table) => (tries.has(table) ? tries : pageStore).bytes(table),
   };
 }
@@ -257,14 +259,15 @@ function chainFollower(
       restored = index.restore(chain.map);
       restored.forEach(keepInputs);
     },
-    start: (driver, stateProof) => {
+    start: (driver, prove) => {
       late.driver = driver;
       late.final = { chain: late.final.chain, rules: driver.state().rules.ledger };
       restored.forEach(holder.look);
       late.journalWriter = startJournalWriter({
         ...tables,
-        stateProof,
-        readInput: (table, cid, bytesMax) => read(table, { cid, bytesMax }, signal),
+        prove,
+        peers: new PeerJournals({ ...deps, signal }),
+        readBlob: (table, wanted) => read(table, wanted, signal),
       });
       restored.forEach(late.journalWriter.look);
       restored.forEach(late.journalWriter.fill);

@@ -36,14 +36,14 @@ export const transfersBatch = (count: number, rows: number, turn = 0): Uint8Arra
 export const workBatch = (count: number, rows: number, turns: number): Uint8Array =>
   batchOf(count, (at) => [`a${(7 * at) % rows}`, { kind: 'work', turns }]);
 
-/** @throws if the node refuses the change. */
-export function changeTableAt(node: AnwansiNode, change: TableChange): void {
+/** Sends the changes in one transaction. @throws if the node refuses it. */
+export function changeTableAt(node: AnwansiNode, ...changes: readonly TableChange[]): void {
   const signed = signedTransfer(tableOwner, tableOwner.publicKey, node.state().final, {
     ...{ nonce: randomBytes(8).readBigUInt64BE(), price: 1n, priceMax: 1_000_000n },
-    actions: [{ kind: 'table', change }],
+    actions: changes.map((change) => ({ kind: 'table', change }) as const),
   });
   const verdict = node.submitTransaction(signed);
-  if (verdict.verdict !== 'accept') throw new Error(`${change.kind}: ${verdict.code}`);
+  if (verdict.verdict !== 'accept') throw new Error(`${changes[0]!.kind}: ${verdict.code}`);
 }
 
 /** Creates a table and returns its address. */

@@ -7,6 +7,7 @@
  */
 import { blobBlockBytes } from '../../../../protocol/params.ts';
 import type { StreamProtocol } from '../../../base/interfaces.ts';
+import { isJournalRequest } from '../../tables/journal/requests.ts';
 import { askedPageCountMax, requestedPageCount } from '../../tables/page-store/requests.ts';
 import { isWitnessRequest } from '../../tables/trie/requests.ts';
 import { NetworkError } from '../error.ts';
@@ -27,12 +28,15 @@ const totalQuota: ForwardLimit = { count: answerCountMax / 2, bytes: 64 * mebiby
 
 /** Bytes of an answer in addition to its blocks. */
 const headerBytesMax = 1_024;
-/** Nodes cut off a batch answer or a witness shortly after its first MiB. */
+/** Nodes cut off a batch answer, a witness or a piece of a journal shortly after its first MiB. */
 const batchAnswerBytesMax = 2 * mebibyte;
 
 /** The maximum size of the answer to a forwarded request. */
 export function answerBytesMax(protocol: StreamProtocol, request: Uint8Array): number {
-  if (protocol === 'blob' && (isBatchRequest(request) || isWitnessRequest(request)))
+  if (
+    protocol === 'blob' &&
+    (isBatchRequest(request) || isWitnessRequest(request) || isJournalRequest(request))
+  )
     return batchAnswerBytesMax;
   const blocks = protocol === 'blob' ? Math.floor(requestedPageCount(request)) : 1;
   return headerBytesMax + blobBlockBytes * Math.max(1, Math.min(blocks, askedPageCountMax.pages));

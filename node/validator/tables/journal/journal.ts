@@ -1,14 +1,22 @@
 /**
- * Keeps the receipt and the input of each transition of each table, so that a mirror can catch up.
+ * Keeps the evidence of each transition of each table, so that a mirror can catch up and a call can be proved.
  *
- * Each table has two series of entries: *records*, with the logs of groups and the lines of orders, and
- * the *batches* that were uploaded. Only those can be deleted for privacy, because the rest is in blocks.
- * The bytes of a batch are in a file of their own, because LevelDB can keep a deleted value on disk.
- * A third series lists the *holes*: the records whose input is still missing.
+ * Each table has three series of entries: *records*, with their receipts, the logs of groups and the lines of
+ * orders; the proofs of each group's *orders*; and the *batches* that were uploaded. Only batches can be deleted
+ * for privacy, because the rest is in blocks. The bytes of a batch are in a file of their own, because LevelDB can
+ * keep a deleted value on disk. A table's *summary* lists its *holes* (`holes.ts`): what is still missing.
+ *
+ * On an *archive*, entries never expire. An archive also stores the programs, which other nodes only pin among
+ * their blobs, and an index of the ids of calls.
+ *
+ * `writer.ts` adds each new record, and `filler.ts` fills the holes, mostly from peers (`requests.ts`). Both get
+ * their entries from `entries.ts`.
  *
  * Nothing here is flushed. A reader verifies what it gets, and another node can stand in for lost entries.
  * So a read that fails returns null, and a damaged database is discarded.
  */
+import { hash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -22,21 +30,43 @@ import {
 import { programBytesMax } from '../../../../protocol/params.ts';
 import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
 import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
-import { turns } from '../../../base/async.ts';
+import {
+  type OrderEntries,
+  type OrderProofs,
+  orderEntriesCodec,
+} from '../../../api-schema/order-proofs.ts';
+import { turns, wholeOf } from '../../../base/async.ts';
 import { makeFolder, namesInFolder } from '../../../base/folders.ts';
 import { nullIfMissing } from '../../../base/system-error.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { DisposableDatabase } from '../../storage/disposable-database.ts';
 import { disposableFailure, StorageError } from '../../storage/error.ts';
+import { defaultCheckedBytes } from '../../storage/level.ts';
+import { type Hole, markRange } from './holes.ts';
 
 export const journalMs = 7 * 86_400_000;
-/** The first byte of a key. The table follows, and for an entry its number, time, size and checksum. */
-const series = { summary: 0, record: 1, batch: 2, hole: 3 } as const;
-type Series = 'record' | 'batch' | 'hole';
+/**
+ * The first byte of a key. The table follows, and for an entry its number, time, size and checksum. A program has
+ * the hash of its id in place of a table. Only releases up to 0.8 wrote holes as entries.
+ */
+const series = {
+  summary: 0,
+  record: 1,
+  batch: 2,
+  hole: 3,
+  orders: 4,
+  program: 5,
+  call: 6,
+} as const;
+type Series = Exclude<keyof typeof series, 'summary' | 'call'>;
+/** The order of the calls with one id in the index, so that no number of repeats or refusals hides one that was applied. */
+const callRanks = { applied: 0, repeated: 1, refused: 2 } as const;
 /** The number of entries of a series that one write removes. */
 const removedCountMax = 256;
 /** A smaller program counts as this large, which bounds the number of pinned programs. */
 const programBytesMin = 1024 * 1024;
+
+export type IndexedCall = { readonly id: string; readonly end: keyof typeof callRanks };
 
 export type JournalEntry = {
   readonly number: number;
@@ -46,15 +76,35 @@ export type JournalEntry = {
   readonly input: Uint8Array | 'missing' | null;
   readonly isUpload: boolean;
   readonly program: Uint8Array | null;
+  /** They are from the block of `receipt`. */
+  readonly orders?: OrderEntries | 'missing';
+  /** Only for an archive. Null if it already has the program. */
+  readonly programBytes?: Uint8Array | 'missing' | null;
+  readonly calls?: readonly IndexedCall[];
 };
+
+export function isComplete({ input, orders, programBytes }: JournalEntry): boolean {
+  return input !== 'missing' && orders !== 'missing' && programBytes !== 'missing';
+}
 
 type JournalSummary = {
   readonly next: number;
   readonly bytes: number;
   /** The last record of each program. */
   readonly programs: Readonly<Record<string, number>>;
+  readonly holes: readonly Hole[];
+  /** The table was deleted after the records below this number. */
+  readonly deletedBefore: number;
+  /** Releases up to 0.8 did not write it. */
+  readonly isArchive?: boolean;
 };
-const emptySummary: JournalSummary = { next: 0, bytes: 0, programs: {} };
+const emptySummary: JournalSummary = {
+  next: 0,
+  bytes: 0,
+  programs: {},
+  holes: [],
+  deletedBefore: 0,
+};
 
 type EntryKey = {
   readonly key: Buffer;
@@ -70,6 +120,7 @@ type StoredEntry = EntryKey & { readonly value: Buffer };
 type Change = readonly [key: Buffer, value: Uint8Array | null];
 
 export type TableJournal = {
+  readonly isArchive: boolean;
   /** The number after the last record that was added; undefined if there has been none. */
   readonly next: (table: Uint8Array) => number | undefined;
   readonly add: (table: Uint8Array, entry: JournalEntry) => Promise<void>;
@@ -77,10 +128,36 @@ export type TableJournal = {
   /** The receipt of the last record with a lower number. */
   readonly receiptBefore: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
   readonly input: (table: Uint8Array, number: number) => Promise<Uint8Array | null>;
-  /** The first record from this number on whose input is missing. */
-  readonly nextHole: (table: Uint8Array, from: number) => Promise<number | null>;
-  /** Stores the input of a record, if it is still missing. */
-  readonly fill: (table: Uint8Array, number: number, input: Uint8Array) => Promise<void>;
+  /** A range of the input. Unlike the whole input, it is not checked for damage. */
+  readonly inputPiece: (
+    table: Uint8Array,
+    number: number,
+    start: number,
+    end: number,
+  ) => Promise<Uint8Array | null>;
+  /** A record's receipt, with the proofs of its orders if the journal has them. */
+  readonly proofs: (table: Uint8Array, number: number) => Promise<OrderProofs | null>;
+  /** The number of the first record from this number on. */
+  readonly nextRecord: (table: Uint8Array, from: number) => Promise<number | null>;
+  readonly program: (cid: Uint8Array) => Promise<Uint8Array | null>;
+  readonly hasProgram: (cid: Uint8Array) => Promise<boolean>;
+  /** The numbers of the transitions that may have a call with this id, in the order of `callRanks`. */
+  readonly callsWithId: (
+    table: Uint8Array,
+    id: string,
+    limit: number,
+  ) => Promise<readonly number[] | null>;
+  /** False if an uploaded batch would already have been removed. */
+  readonly keepsBatch: (table: Uint8Array, place: EntryPlace) => boolean;
+  readonly holes: (table: Uint8Array) => readonly Hole[];
+  /** Makes a range a hole after so many tries, or with null no longer one. */
+  readonly markRange: (
+    table: Uint8Array,
+    range: Pick<Hole, 'from' | 'to'>,
+    tries: number | null,
+  ) => Promise<void>;
+  /** Stores the parts of an earlier entry that the journal lacks. Only an archive stores a missing record. */
+  readonly fill: (table: Uint8Array, entry: JournalEntry) => Promise<void>;
   /** Removes the table's uploaded batches, and releases its programs. */
   readonly noteDeletion: (table: Uint8Array) => Promise<void>;
   readonly expire: (timeMs: number) => Promise<void>;
@@ -91,7 +168,9 @@ export type TableJournalOptions = {
   /** Created with the first entry. */
   readonly directory: string;
   readonly bytesMax: number;
-  /** The retention time of blobs, if there is one. */
+  /** An archive ignores `bytesMax`, and keeps all but its batches forever. */
+  readonly isArchive?: boolean | undefined;
+  /** The retention time of uploaded batches, if there is one. */
   readonly batchMs?: number | undefined;
   readonly blobs: Pick<Blobs, 'claim' | 'release' | 'size'>;
   /** Called with the table whose damaged batch has become a hole, or with null if all entries are lost. */
@@ -112,6 +191,13 @@ function keyOf(kind: keyof typeof series, table: Hex, ...numbers: readonly numbe
   return Buffer.from(`0${series[kind]}${table}${fields.join('')}`, 'hex');
 }
 
+const programName = (cid: Uint8Array): Hex => hash('sha256', cid) as Hex;
+
+/** The start of the keys of an id. A rank and a number follow. Ids with the same hash only add candidates. */
+function callPrefix(table: Hex, id: string): Hex {
+  return `${table}${hash('sha256', id).slice(0, 16)}` as Hex;
+}
+
 function entryKeyOf(key: Buffer): EntryKey {
   const field = (at: number): number =>
     Number.parseInt(key.toString('hex', 33 + 7 * at, 40 + 7 * at), 16);
@@ -126,13 +212,14 @@ function matches({ checksum }: EntryKey, content: Uint8Array): boolean {
 /** A shorter input takes less time to compress than to hand to another thread. */
 const directGzipBytesMax = 4_096;
 
+async function pack(bytes: Uint8Array): Promise<Uint8Array> {
+  return bytes.length <= directGzipBytesMax ? gzipSync(bytes) : promisify(gzip)(bytes);
+}
+
 /** A record's value is the length of its receipt, the receipt, and its input in gzip unless that was uploaded. */
-async function recordValue(receipt: Uint8Array, input: Uint8Array | null): Promise<Uint8Array> {
+function recordValue(receipt: Uint8Array, packed: Uint8Array): Uint8Array {
   const length = Buffer.alloc(4);
   length.writeUInt32BE(receipt.length);
-  if (input === null) return concatBytes(length, receipt);
-  const packed =
-    input.length <= directGzipBytesMax ? gzipSync(input) : await promisify(gzip)(input);
   return concatBytes(length, receipt, packed);
 }
 
@@ -141,9 +228,29 @@ function recordParts({ value }: StoredEntry): { receipt: Uint8Array; packed: Uin
   return { receipt: plainBytes(value.subarray(4, end)), packed: value.subarray(end) };
 }
 
-/** A hole's value says whether the missing input was uploaded. */
-function holeAt(table: Hex, { number, timeMs }: EntryPlace, isUpload: boolean): Change {
-  return [keyOf('hole', table, number, timeMs, 0), Uint8Array.of(Number(isUpload))];
+function entryAt(
+  kind: Series,
+  table: Hex,
+  { number, timeMs }: EntryPlace,
+  value: Uint8Array,
+  moreBytes = 0,
+): Change {
+  return [keyOf(kind, table, number, timeMs, value.length + moreBytes, crc32(value)), value];
+}
+
+/** What only an archive stores. It belongs to no summary. */
+function archivedOf(
+  table: Hex,
+  { number, program, programBytes, calls = [] }: JournalEntry,
+): readonly Change[] {
+  const ids = calls.map(
+    ({ id, end }): Change => [
+      keyOf('call', callPrefix(table, id), callRanks[end], number),
+      Buffer.alloc(0),
+    ],
+  );
+  if (program === null || !programBytes || programBytes === 'missing') return ids;
+  return [...ids, entryAt('program', programName(program), { number: 0, timeMs: 0 }, programBytes)];
 }
 
 /** The database, and the summary of each table in memory, which pins the table's programs. */
@@ -172,6 +279,7 @@ function journalDisk(options: TableJournalOptions) {
   const database = new DisposableDatabase<Buffer>({
     directory,
     level: { keyEncoding: 'buffer', valueEncoding: 'buffer' },
+    checkedBytesMax: options.isArchive ? defaultCheckedBytes : Infinity,
     discarded: async () => {
       for (const table of summaries.keys()) note(table, emptySummary);
       summaries.clear();
@@ -197,8 +305,16 @@ function journalDisk(options: TableJournalOptions) {
   const load = async (): Promise<void> => {
     const existing = await database.openExisting();
     const stored = await existing?.iterator({ lt: Buffer.of(series.record) }).all();
-    for (const [key, value] of stored ?? [])
-      note(key.toString('hex', 1) as Hex, JSON.parse(value.toString()));
+    for (const [key, value] of stored ?? []) {
+      const summary: JournalSummary = { ...emptySummary, ...JSON.parse(value.toString()) };
+      // A restart is how an operator has all holes tried again.
+      const holes = summary.holes.map((hole) => ({
+        ...hole,
+        tries: Math.min(hole.tries, 1),
+        dueMs: 0,
+      }));
+      note(key.toString('hex', 1) as Hex, { ...summary, holes });
+    }
     await removeUnlistedBatches();
   };
   const close = async (): Promise<void> => {
@@ -231,7 +347,12 @@ function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string)
     return summary;
   };
   /** Adds the sizes of the changed entries to the summary, and writes both. */
-  const write = async (table: Hex, before: JournalSummary, changes: readonly Change[]) => {
+  const write = async (
+    table: Hex,
+    before: JournalSummary,
+    changes: readonly Change[],
+    uncounted: readonly Change[] = [],
+  ) => {
     const bytes = changes.reduce(
       (sum, [key, value]) => sum + (value === null ? -1 : 1) * entryKeyOf(key).bytes,
       before.bytes,
@@ -240,7 +361,7 @@ function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string)
     const batch = (await database.open())
       .batch()
       .put(keyOf('summary', table), Buffer.from(JSON.stringify(summary)));
-    for (const [key, value] of changes)
+    for (const [key, value] of [...changes, ...uncounted])
       if (value === null) batch.del(key);
       else batch.put(key, value as Buffer);
     await batch.write();
@@ -259,10 +380,22 @@ function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string)
     const range = { gt: keyOf(kind, table, from), lt: keyOf(kind, table, to), limit: 1, reverse };
     const [found] = (await database.current?.iterator(range).all()) ?? [];
     const entry: StoredEntry | null = found ? { ...entryKeyOf(found[0]), value: found[1] } : null;
-    if (kind === 'record' && entry !== null && !matches(entry, entry.value)) throw corrupt();
+    if (kind !== 'batch' && entry !== null && !matches(entry, entry.value)) throw corrupt();
     return entry;
   };
-  return { corrupt, summaryOf, write, oldest, find };
+  /** The first keys with this prefix whose next field is at least `from`. */
+  const keysFrom = async (
+    kind: keyof typeof series,
+    prefix: Hex,
+    from: number,
+    limit = 1,
+  ): Promise<readonly Buffer[]> => {
+    const range = { gt: keyOf(kind, prefix, from), lt: keyOf(kind, prefix, 2 ** 53), limit };
+    return (await database.current?.keys(range).all()) ?? [];
+  };
+  const unpack = (packed: Uint8Array): Promise<Uint8Array> =>
+    promisify(gunzip)(packed).then(plainBytes, () => Promise.reject(corrupt()));
+  return { corrupt, summaryOf, write, oldest, find, keysFrom, unpack };
 }
 
 type JournalStore = TableJournalOptions &
@@ -271,15 +404,16 @@ type JournalStore = TableJournalOptions &
 
 /** Removes the entries that are too old, or too many. */
 function journalRemover(store: JournalStore) {
-  const { summaries, summaryOf, oldest, write, batchPath, totalBytes, bytesMax } = store;
+  const { summaries, summaryOf, oldest, write, batchPath, totalBytes, isArchive } = store;
+  const bytesMax = isArchive ? Infinity : store.bytesMax;
+  let batchesSinceMs = 0;
   const remove = async (table: Hex, entries: readonly EntryKey[]): Promise<void> => {
     for (const { key, number } of entries)
       if (key[0] === series.batch) await rm(batchPath(table, number), { force: true });
-    const { next, bytes, programs } = summaryOf(table);
+    const { programs } = summaryOf(table);
     const last = entries.findLast(({ key }) => key[0] === series.record)?.number ?? -1;
     const summary = {
-      next,
-      bytes,
+      ...summaryOf(table),
       programs: Object.fromEntries(Object.entries(programs).filter(([, number]) => number > last)),
     };
     return write(
@@ -306,7 +440,7 @@ function journalRemover(store: JournalStore) {
       mark('B39');
       const [table, summary] = [...summaries].reduce((a, b) => (b[1].bytes > a[1].bytes ? b : a));
       const entries = [
-        ...(await oldest(table, 'hole')),
+        ...(await oldest(table, 'orders')),
         ...(await oldest(table, 'record')),
         ...(await oldest(table, 'batch')),
       ];
@@ -325,64 +459,93 @@ function journalRemover(store: JournalStore) {
       else await remove(table, ended);
     }
   };
-  return { removeBefore, makeRoom };
+  const expire = async (timeMs: number): Promise<void> => {
+    const keptMs = isArchive ? Infinity : journalMs;
+    batchesSinceMs = timeMs - Math.min(store.batchMs ?? Infinity, keptMs);
+    for (const table of summaries.keys()) {
+      if (!isArchive) await removeBefore(table, 'orders', timeMs - keptMs);
+      if (!isArchive) await removeBefore(table, 'record', timeMs - keptMs);
+      if (batchesSinceMs > 0) await removeBefore(table, 'batch', batchesSinceMs);
+    }
+    await store.removeUnlistedBatches();
+  };
+  const keepsBatch = (table: Hex, { number, timeMs }: EntryPlace): boolean =>
+    timeMs >= batchesSinceMs && number >= (summaries.get(table)?.deletedBefore ?? 0);
+  return { removeBefore, makeRoom, expire, keepsBatch };
+}
+
+/** Only the journal pins a replaced program, so its size counts toward the record that replaces it. */
+async function replacedBytes(
+  { blobs }: JournalStore,
+  programs: JournalSummary['programs'],
+  program: Uint8Array | null,
+): Promise<number> {
+  const [last] = Object.entries(programs).sort((a, b) => b[1] - a[1])[0] ?? [];
+  if (last === undefined || program === null || last === hex(program)) return 0;
+  return Math.max(programBytesMin, (await blobs.size(unhex(last)!)) ?? programBytesMax);
 }
 
 /** Adds records and their inputs. The caller takes the turn. */
-function journalRecorder(store: JournalStore, makeRoom: () => Promise<void>) {
-  const { summaries, summaryOf, find, write, batchPath, blobs } = store;
-  /** Only the journal pins a replaced program, so its size counts toward the record that replaces it. */
-  const replacedBytes = async (
-    programs: JournalSummary['programs'],
-    program: Uint8Array | null,
-  ): Promise<number> => {
-    const [last] = Object.entries(programs).sort((a, b) => b[1] - a[1])[0] ?? [];
-    if (last === undefined || program === null || last === hex(program)) return 0;
-    return Math.max(programBytesMin, (await blobs.size(unhex(last)!)) ?? programBytesMax);
-  };
+function journalRecorder(
+  store: JournalStore,
+  { makeRoom, keepsBatch }: ReturnType<typeof journalRemover>,
+) {
+  const { summaries, find, write, batchPath, isArchive = false } = store;
   /** Writes the file of an uploaded batch, and returns the entries of a record. */
   const entriesOf = async (
     table: Hex,
-    entry: Omit<JournalEntry, 'program'>,
-    programBytes: number,
+    entry: JournalEntry,
+    pinnedBytes: number,
+    packed: Uint8Array = new Uint8Array(0),
   ): Promise<readonly Change[]> => {
-    const { number, timeMs, receipt, input, isUpload } = entry;
-    const isInRecord = !isUpload && input !== 'missing';
-    const value = await recordValue(receipt, isInRecord ? input : null);
-    const recordBytes = value.length + programBytes;
-    const record: Change = [
-      keyOf('record', table, number, timeMs, recordBytes, crc32(value)),
-      value,
-    ];
-    if (input === 'missing') return [record, holeAt(table, entry, isUpload)];
-    if (input === null || isInRecord) return [record];
+    const { number, timeMs, receipt, isUpload, orders = [] } = entry;
+    const input = entry.input === 'missing' ? null : entry.input;
+    const value = recordValue(receipt, input === null || isUpload ? packed : await pack(input));
+    const changes = [entryAt('record', table, entry, value, pinnedBytes)];
+    if (orders !== 'missing' && orders.length > 0)
+      changes.push(entryAt('orders', table, entry, await pack(orderEntriesCodec.encode(orders))));
+    if (input === null || !isUpload || !keepsBatch(table, entry)) return changes;
     await makeFolder(batchPath(table), 0o700);
     await writeFile(batchPath(table, number), input, { mode: 0o600 });
     const batchKey = keyOf('batch', table, number, timeMs, input.length, crc32(input));
-    return [record, [batchKey, Buffer.alloc(0)]];
+    return [...changes, [batchKey, Buffer.alloc(0)]];
   };
   const add = async (table: Hex, entry: JournalEntry): Promise<void> => {
-    const { number, program } = entry;
-    const { bytes, programs } = summaries.get(table) ?? emptySummary;
-    const changes = await entriesOf(table, entry, await replacedBytes(programs, program));
-    const pinned = program ? { ...programs, [hex(program)]: number } : programs;
-    await write(table, { next: number + 1, bytes, programs: pinned }, changes);
+    const { number } = entry;
+    const before = summaries.get(table) ?? emptySummary;
+    const pinned = isArchive ? null : entry.program;
+    const programs = pinned ? { ...before.programs, [hex(pinned)]: number } : before.programs;
+    const changes = await entriesOf(
+      table,
+      entry,
+      await replacedBytes(store, before.programs, pinned),
+    );
+    // What an archive has skipped is a hole too.
+    const missing = {
+      from: isArchive ? before.next : number,
+      to: number + Number(!isComplete(entry)),
+    };
+    const holes = markRange(before.holes, missing, 0);
+    const summary = { ...before, next: number + 1, programs, holes, isArchive };
+    await write(table, summary, changes, archivedOf(table, entry));
     await makeRoom();
   };
-  const fill = async (table: Hex, number: number, input: Uint8Array): Promise<void> => {
-    const hole = await find(table, 'hole', number);
-    const record = await find(table, 'record', number);
-    if (hole === null || record === null) return;
-    const { receipt } = recordParts(record);
-    const entry = {
-      number,
-      timeMs: record.timeMs,
-      receipt,
-      input,
-      isUpload: hole.value[0] === 1,
+  const fill = async (table: Hex, entry: JournalEntry): Promise<void> => {
+    const summary = summaries.get(table);
+    const record = await find(table, 'record', entry.number);
+    if (summary === undefined || (record === null && !isArchive)) return;
+    const kept = record && recordParts(record);
+    const hasOrders = kept !== null && (await find(table, 'orders', entry.number)) !== null;
+    const hasInput = !!kept?.packed.length || (await find(table, 'batch', entry.number)) !== null;
+    const lacking = {
+      ...entry,
+      ...(hasOrders && { receipt: kept.receipt, orders: [] }),
+      ...(hasInput && { input: null }),
     };
-    const changes = await entriesOf(table, entry, record.bytes - record.value.length);
-    await write(table, summaryOf(table), [[hole.key, null], [record.key, null], ...changes]);
+    const pinnedBytes = record === null ? 0 : record.bytes - record.value.length;
+    const changes = await entriesOf(table, lacking, pinnedBytes, kept?.packed);
+    const replaced: readonly Change[] = record === null ? [] : [[record.key, null]];
+    await write(table, summary, [...replaced, ...changes], archivedOf(table, entry));
     await makeRoom();
   };
   return { add, fill };
@@ -397,9 +560,80 @@ async function batchOf(store: JournalStore, table: Hex, number: number, isInTurn
   if (bytes?.length === entry.bytes && matches(entry, bytes)) return plainBytes(bytes);
   if (!isInTurn) throw corrupt();
   await rm(batchPath(table, number), { force: true });
-  await write(table, summaryOf(table), [[entry.key, null], holeAt(table, entry, true)]);
+  const holes = markRange(summaryOf(table).holes, { from: number, to: number + 1 }, 0);
+  await write(table, { ...summaryOf(table), holes }, [[entry.key, null]]);
   damaged?.(unhex(table)!);
   return null;
+}
+
+/** Converts the journals of an earlier release, and those of a node that has become an archive or is no longer one. */
+async function convert({
+  summaries,
+  find,
+  write,
+  database,
+  isArchive = false,
+}: JournalStore): Promise<void> {
+  for (const [table, summary] of summaries) {
+    if (summary.isArchive === isArchive) continue;
+    const to = summary.next;
+    const from = isArchive ? 0 : ((await find(table, 'hole', 0, to))?.number ?? to);
+    await write(
+      table,
+      { ...summary, isArchive, holes: markRange(summary.holes, { from, to }, 0) },
+      [],
+    );
+  }
+  if (!isArchive) await database.current?.clear({ gte: Buffer.of(series.program) });
+}
+
+function journalReader(store: JournalStore) {
+  const { reading, find, keysFrom, unpack, batchPath } = store;
+  const receiptIn = async (table: Hex, from: number, to?: number): Promise<Uint8Array | null> => {
+    const record = await find(table, 'record', from, to, true);
+    return record && recordParts(record).receipt;
+  };
+  const inputOf = async (table: Hex, number: number, isInTurn: boolean) => {
+    const record = await find(table, 'record', number);
+    const packed = record && recordParts(record).packed;
+    return packed?.length ? unpack(packed) : batchOf(store, table, number, isInTurn);
+  };
+  return {
+    receipt: (table, number) => reading(() => receiptIn(hex(table), number)),
+    receiptBefore: (table, number) => reading(() => receiptIn(hex(table), 0, number)),
+    input: (table, number) => reading((isInTurn) => inputOf(hex(table), number, isInTurn)),
+    inputPiece: (table, number, start, end) =>
+      reading(async (isInTurn) => {
+        const isFile = !isInTurn && (await find(hex(table), 'batch', number)) !== null;
+        if (!isFile)
+          return (await inputOf(hex(table), number, isInTurn))?.slice(start, end) ?? null;
+        return wholeOf(createReadStream(batchPath(hex(table), number), { start, end: end - 1 }));
+      }),
+    proofs: (table, number) =>
+      reading(async () => {
+        // In this order, because the receipt is replaced when the orders are added.
+        const orders = await find(hex(table), 'orders', number);
+        const receipt = await receiptIn(hex(table), number);
+        const entries = orders ? orderEntriesCodec.decode(await unpack(orders.value)) : [];
+        return receipt && { receipt, entries };
+      }),
+    nextRecord: (table, from) =>
+      reading(
+        async () => (await keysFrom('record', hex(table), from)).map(entryKeyOf)[0]?.number ?? null,
+      ),
+    program: (cid) =>
+      reading(async () => {
+        const entry = await find(programName(cid), 'program', 0);
+        return entry && plainBytes(entry.value);
+      }),
+    hasProgram: async (cid) =>
+      !!(await reading(() => keysFrom('program', programName(cid), 0)))?.length,
+    callsWithId: (table, id, limit) =>
+      reading(async () => {
+        const keys = await keysFrom('call', callPrefix(hex(table), id), 0, limit);
+        return keys.map((key) => key.readUIntBE(key.length - 6, 6));
+      }),
+  } satisfies Partial<TableJournal>;
 }
 
 /**
@@ -407,56 +641,44 @@ async function batchOf(store: JournalStore, table: Hex, number: number, isInTurn
  * @see spec/protocol/storage.md B39
  */
 export async function openTableJournal(options: TableJournalOptions): Promise<TableJournal> {
-  const { batchMs = journalMs } = options;
   const disk = journalDisk(options);
   const store = { ...options, ...disk, ...journalEntries(disk, options.directory) };
-  const { summaries, summaryOf, inTurn, reading, find, write, corrupt } = store;
-  const { removeBefore, makeRoom } = journalRemover(store);
-  const { add, fill } = journalRecorder(store, makeRoom);
-  await inTurn('open', disk.load).catch(async (error: unknown) => {
-    await disk.database.close();
-    throw error;
-  });
+  const { summaries, summaryOf, inTurn, write } = store;
+  const remover = journalRemover(store);
+  const { add, fill } = journalRecorder(store, remover);
+  await inTurn('open', () => disk.load().then(() => convert(store))).catch(
+    async (error: unknown) => {
+      await disk.database.close();
+      throw error;
+    },
+  );
   return {
+    ...journalReader(store),
+    isArchive: options.isArchive ?? false,
     next: (table) => summaries.get(hex(table))?.next,
+    holes: (table) => summaries.get(hex(table))?.holes ?? [],
+    keepsBatch: (table, place) => remover.keepsBatch(hex(table), place),
     add: (table, entry) => inTurn('write', () => add(hex(table), entry)),
-    receipt: (table, number) =>
-      reading(async () => {
-        const record = await find(hex(table), 'record', number);
-        return record && recordParts(record).receipt;
+    fill: (table, entry) => inTurn('write', () => fill(hex(table), entry)),
+    markRange: (table, range, tries) =>
+      inTurn('write', async () => {
+        const summary = summaries.get(hex(table));
+        if (summary)
+          await write(
+            hex(table),
+            { ...summary, holes: markRange(summary.holes, range, tries) },
+            [],
+          );
       }),
-    receiptBefore: (table, number) =>
-      reading(async () => {
-        const record = await find(hex(table), 'record', 0, number, true);
-        return record && recordParts(record).receipt;
-      }),
-    input: (table, number) =>
-      reading(async (isInTurn) => {
-        const record = await find(hex(table), 'record', number);
-        const packed = record && recordParts(record).packed;
-        if (!packed?.length) return batchOf(store, hex(table), number, isInTurn);
-        return promisify(gunzip)(packed).then(plainBytes, () => Promise.reject(corrupt()));
-      }),
-    nextHole: (table, from) =>
-      reading(async () => (await find(hex(table), 'hole', from, 2 ** 53))?.number ?? null),
-    fill: (table, number, input) => inTurn('write', () => fill(hex(table), number, input)),
     noteDeletion: (address) =>
       inTurn('write', async () => {
         const table = hex(address);
-        await removeBefore(table, 'hole', Infinity);
-        await removeBefore(table, 'batch', Infinity);
-        if (summaries.has(table)) await write(table, { ...summaryOf(table), programs: {} }, []);
+        await remover.removeBefore(table, 'batch', Infinity);
+        if (!summaries.has(table)) return;
+        const summary = summaryOf(table);
+        await write(table, { ...summary, programs: {}, deletedBefore: summary.next }, []);
       }),
-    expire: (timeMs) =>
-      inTurn('write', async () => {
-        const inputsSinceMs = timeMs - Math.min(batchMs, journalMs);
-        for (const table of summaries.keys()) {
-          await removeBefore(table, 'record', timeMs - journalMs);
-          await removeBefore(table, 'hole', inputsSinceMs);
-          await removeBefore(table, 'batch', inputsSinceMs);
-        }
-        await disk.removeUnlistedBatches();
-      }),
+    expire: (timeMs) => inTurn('write', () => remover.expire(timeMs)),
     close: disk.close,
   };
 }

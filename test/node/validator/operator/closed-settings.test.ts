@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { operatorPaths } from '../../../../node/base/paths.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
+import { settleArchive } from '../../../../node/validator/operator/archive.ts';
 import {
   type ClosedSince,
   withClosedMark,
@@ -50,6 +51,18 @@ test.each<[(ClosedSince | null)[], boolean, number | undefined]>([
   expect(blobKeepMs(await settingsOf(directory, { ANWANSI_BLOBS_KEEP_DAYS: '2' }), genesis)).toBe(
     2 * dayMs,
   );
+});
+
+test('an archive has only the retention time that was set, and stays one until it prunes', async () => {
+  const { directory } = await startedWith('genesis');
+  const archiveWith = async (environment: Record<string, string>) =>
+    settleArchive(await settingsOf(directory, environment), directory);
+  const noSnapshots = { ANWANSI_HISTORY_SNAPSHOTS: 'false' };
+  expect(await archiveWith({})).toBeUndefined();
+  expect(await archiveWith(noSnapshots)).toEqual({ batchKeepMs: undefined });
+  expect(await archiveWith({ ANWANSI_BLOBS_KEEP_DAYS: '2' })).toEqual({ batchKeepMs: 2 * dayMs });
+  expect(await archiveWith({ ...noSnapshots, ANWANSI_HISTORY_KEEP_DAYS: '90' })).toBeUndefined();
+  expect(await archiveWith({})).toBeUndefined();
 });
 
 test.each([

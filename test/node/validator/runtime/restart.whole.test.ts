@@ -57,6 +57,7 @@ reachEveryLine('storage', {
   B46: 'test/node/validator/tables/stored-transactions.whole.test.ts',
   B47: 'test/node/validator/storage/implied-certificates.test.ts',
   B48: 'test/node/validator/storage/table-jobs.test.ts',
+  B49: 'test/integration/tables/archive.apart.test.ts',
   B29: 'test/node/validator/tables/page-store/page-store.whole.test.ts',
 });
 

@@ -1,14 +1,17 @@
-// Goal: the journal is bounded, a busy table cannot evict a quiet one, and uploaded batches can be deleted.
+// Goal: the journal is bounded, a busy table cannot evict a quiet one, and uploaded batches can be deleted. An
+// archive keeps all else, and finds the first applied call with an id.
 // Method: add entries to a journal on disk, and look at what it returns and what its files contain.
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { ClassicLevel } from 'classic-level';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { callsOf } from '../../../../../node/validator/tables/journal/entries.ts';
 import {
   journalMs,
   openTableJournal,
 } from '../../../../../node/validator/tables/journal/journal.ts';
-import { hex } from '../../../../../protocol/bytes.ts';
+import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { linesElsewhere } from '../../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../../support/spec/lines.ts';
@@ -32,7 +35,9 @@ const entry = (number: number, isUpload = false) => ({
   program,
 });
 
-async function newJournal(batchMs?: number) {
+const orders = [{ value: receipt, mapProof: { bitmap: receipt, siblings: [], other: null } }];
+
+async function newJournal(batchMs?: number, isArchive = false) {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-journal-'));
   const claims = new Map<string, number>();
   const count = (by: number) => (cid: Uint8Array) =>
@@ -42,13 +47,15 @@ async function newJournal(batchMs?: number) {
       directory,
       bytesMax: 100_000,
       batchMs,
+      isArchive,
       blobs: { claim: count(1), release: count(-1), size: async () => 1 },
     });
   const site = {
     journal: await open(),
     claims,
-    reopen: async () => {
+    reopen: async (asArchive = isArchive) => {
       await site.journal.close();
+      isArchive = asArchive;
       site.journal = await open();
     },
     hasOnDisk: (bytes: Uint8Array) =>
@@ -87,8 +94,10 @@ test('the largest journal gives way, also after a restart', async () => {
 
 test('entries expire, and release their program', async () => {
   const { journal, claims } = await newJournal();
-  for (const number of [0, 1]) await journal.add(quiet, entry(number));
+  for (const number of [0, 1]) await journal.add(quiet, { ...entry(number), orders });
   await journal.expire(journalMs + 1);
+  expect(await journal.proofs(quiet, 0)).toBeNull();
+  expect(await journal.proofs(quiet, 1)).toEqual({ receipt, entries: orders });
   expect([
     await journal.receipt(quiet, 0),
     await journal.receipt(quiet, 1),
@@ -98,10 +107,14 @@ test('entries expire, and release their program', async () => {
   expect([claims.get(hex(program)), journal.next(quiet)]).toEqual([0, 2]);
 });
 
-test.each(['deletion', 'retention'])(
-  '%s removes an uploaded batch from all files, and keeps logs',
-  async (cause) => {
-    const { journal, hasOnDisk } = await newJournal(1_000);
+const removals = ['deletion', 'retention'].flatMap((cause) =>
+  [false, true].map((isArchive) => [cause, isArchive] as const),
+);
+
+test.each(removals)(
+  '%s removes an uploaded batch from all files, and keeps logs; archive: %s',
+  async (cause, isArchive) => {
+    const { journal, hasOnDisk } = await newJournal(1_000, isArchive);
     await journal.add(quiet, entry(0, true));
     await journal.add(quiet, entry(1));
     await journal.expire(1_000);
@@ -134,10 +147,15 @@ test.each([true, false])(
       await site.journal.add(quiet, { ...entry(number, isUpload), input: 'missing' });
     await site.reopen();
     const { journal } = site;
-    expect([await journal.nextHole(quiet, 0), await journal.input(quiet, 0)]).toEqual([0, null]);
-    for (const input of [inputOf(0), inputOf(9)]) await journal.fill(quiet, 0, input);
+    expect([journal.holes(quiet), await journal.input(quiet, 0)]).toMatchObject([
+      [{ from: 0, to: 2 }],
+      null,
+    ]);
+    for (const input of [inputOf(0), inputOf(9)])
+      await journal.fill(quiet, { ...entry(0, isUpload), input });
+    await journal.markRange(quiet, { from: 0, to: 1 }, null);
     expect([
-      await journal.nextHole(quiet, 0),
+      journal.holes(quiet)[0]!.from,
       await journal.receipt(quiet, 0),
       await journal.input(quiet, 0),
       journal.next(quiet),
@@ -147,10 +165,90 @@ test.each([true, false])(
   },
 );
 
-test.each(['deletion', 'retention'])('after %s, a late batch is not stored', async (cause) => {
-  const { journal, hasOnDisk } = await newJournal(1_000);
-  await journal.add(quiet, { ...entry(0, true), input: 'missing' });
-  await (cause === 'deletion' ? journal.noteDeletion(quiet) : journal.expire(1_002));
-  await journal.fill(quiet, 0, inputOf(0));
-  expect([await journal.nextHole(quiet, 0), hasOnDisk(inputOf(0))]).toEqual([null, false]);
+test.each(removals)(
+  'after %s, a late batch is not stored; archive: %s',
+  async (cause, isArchive) => {
+    const { journal, hasOnDisk } = await newJournal(1_000, isArchive);
+    await journal.add(quiet, { ...entry(0, true), input: 'missing' });
+    expect(journal.keepsBatch(quiet, entry(0))).toBe(true);
+    await (cause === 'deletion' ? journal.noteDeletion(quiet) : journal.expire(1_002));
+    await journal.fill(quiet, entry(0, true));
+    expect([journal.keepsBatch(quiet, entry(0)), hasOnDisk(inputOf(0))]).toEqual([false, false]);
+  },
+);
+
+test('the proofs of orders are stored with the receipt of their own block, once', async () => {
+  const { journal } = await newJournal();
+  await journal.add(quiet, { ...entry(0), orders: 'missing' });
+  expect(journal.holes(quiet)).toMatchObject([{ from: 0, to: 1 }]);
+  for (const later of [busy, quiet])
+    await journal.fill(quiet, { ...entry(0), receipt: later, orders });
+  expect(await journal.proofs(quiet, 0)).toEqual({ receipt: busy, entries: orders });
+  expect(await journal.input(quiet, 0)).toEqual(inputOf(0));
+});
+
+test('an archive keeps everything beyond the limits of time and size, and pins no blob', async () => {
+  const { journal, claims } = await newJournal(undefined, true);
+  await journal.add(busy, { ...entry(0, true), orders, programBytes: inputOf(-1) });
+  for (let number = 1; number < 150; number++) await journal.add(busy, entry(number));
+  const keys = vi.spyOn(ClassicLevel.prototype, 'keys');
+  onTestFinished(() => keys.mockRestore());
+  await journal.expire(100 * journalMs);
+  expect(keys, 'expiry reads no entry').not.toHaveBeenCalled();
+  expect(await journal.proofs(busy, 0)).toEqual({ receipt, entries: orders });
+  expect([await journal.input(busy, 0), await journal.program(program)]).toEqual([
+    inputOf(0),
+    inputOf(-1),
+  ]);
+  expect([await journal.hasProgram(program), await journal.hasProgram(busy)]).toEqual([
+    true,
+    false,
+  ]);
+  expect(keys, 'the twin').toHaveBeenCalled();
+  for (const number of [0, 1])
+    expect(await journal.inputPiece(busy, number, 900, 1_000)).toEqual(inputOf(number).slice(900));
+  expect(claims.size).toBe(0);
+});
+
+test('a node that becomes an archive checks all earlier numbers, and one that stops drops its index', async () => {
+  const site = await newJournal();
+  await site.journal.add(quiet, entry(5));
+  expect(site.journal.holes(quiet)).toEqual([]);
+  await site.reopen(true);
+  await site.journal.add(quiet, { ...entry(9), calls: [{ id: 'a', end: 'applied' }] });
+  expect(site.journal.holes(quiet)).toMatchObject([{ from: 0, to: 9, tries: 0 }]);
+  await site.journal.markRange(quiet, { from: 0, to: 9 }, null);
+  await site.reopen(true);
+  expect([site.journal.holes(quiet), await site.journal.callsWithId(quiet, 'a', 9)]).toEqual([
+    [],
+    [9],
+  ]);
+  await site.reopen(false);
+  await site.reopen(true);
+  expect(await site.journal.callsWithId(quiet, 'a', 9)).toEqual([]);
+  expect(site.journal.holes(quiet)).toMatchObject([{ from: 0, to: 10 }]);
+});
+
+test('refusals and repeats of an id do not hide the calls that were applied', async () => {
+  const { journal } = await newJournal(undefined, true);
+  const applied = '["done",{"reply":1}]';
+  const outcomeAt = (number: number): string =>
+    number < 20
+      ? '["refused","no"]'
+      : number % 20 === 0
+        ? applied
+        : '["done",{"repeated":true,"reply":1}]';
+  for (let number = 0; number <= 40; number++) {
+    const lines = utf8('["pay",{"input":{"id":"inner"},"id":"a"}]\n["pay",null]\n');
+    const outcomes = [utf8(`${outcomeAt(number)}\n${applied}\n`), new Uint8Array(0)];
+    const failed = { lines: utf8('not JSON') };
+    const calls = await callsOf({ orders: [{ lines }, failed], outcomes } as never);
+    await journal.add(busy, { ...entry(number), calls });
+  }
+  expect(await journal.callsWithId(busy, 'a', 4)).toEqual([20, 40, 21, 22]);
+  expect(await journal.callsWithId(busy, 'a', 99)).toHaveLength(41);
+  expect([
+    await journal.callsWithId(busy, 'inner', 4),
+    await journal.callsWithId(quiet, 'a', 4),
+  ]).toEqual([[], []]);
 });
