@@ -42,7 +42,10 @@ import { until } from '../../support/until.ts';
 reachEveryLine('storage', linesElsewhere('storage', [[49, 49]]));
 
 const outageMs = 90 * 86_400_000;
-const [liar, first, plain, second] = [0, 1, 2, 4];
+const liar = 0;
+const first = 1;
+const plain = 2;
+const second = 4;
 const validators = [0, 1, 2, 3];
 const range = (count: number): number[] => [...Array(count).keys()];
 const journalOf = (node: AnwansiNode) => node.tables.journal as TableJournal;
