@@ -16,7 +16,7 @@ import {
   outcomesRootOf,
 } from '../../../../protocol/table/encoding/orders.ts';
 import type { OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
-import { callIdLengthMax } from '../../../api-schema/routes/tables.ts';
+import { callIdLengthMax } from '../../../api-schema/order-proofs.ts';
 import { counted } from '../../../base/text.ts';
 import { quoted, TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import { type FeedSource, isGap, nodeSource } from '../../feed/source.ts';

@@ -133,8 +133,9 @@ export async function gatherEntry(
   const { number, timeMs, batch, outcome } = known.record;
   const program = outcome.kind === 'done' ? known.record.program : null;
   const { isUpload, isKept } = inputTerms(deps, table, known.record);
-  const content = async (wanted: WantedContent) => (await read(wanted)) ?? 'missing';
-  const input =
+  const content = async (wanted: WantedContent): Promise<Uint8Array | 'missing'> =>
+    (await read(wanted)) ?? 'missing';
+  const input: JournalEntry['input'] =
     outcome.kind === 'done' && batch !== null && isKept
       ? await content({ kind: 'input', cid: batch.cid, bytesMax: batch.bytes })
       : null;
