@@ -32,7 +32,7 @@ import type {
   TableCall,
 } from '../workers/calls.ts';
 import { FileLinks } from './file-links.tsx';
-import { fields, Outcome } from './messages.tsx';
+import { fields, Outcome, SignatureHint } from './messages.tsx';
 import { TableLink } from './table-link.tsx';
 
 /** The rest of a long input is on the page of its call. */
@@ -213,7 +213,7 @@ function CallFacts({ call }: { readonly call: TableCall }) {
           Position: positionText(call.order, call.line),
         }}
       />
-      {call.request && <p class="hint">The table’s program has checked the signature.</p>}
+      <SignatureHint messages={[call]} />
       {call.message !== null && (
         <details>
           <summary class="hint">The whole message</summary>

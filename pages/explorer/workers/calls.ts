@@ -13,12 +13,13 @@ import type { SentMessage } from '../../../node/client/feed/one-version.ts';
 import { isUnavailable } from '../../../node/client/feed/source.ts';
 import { messagesOf } from '../../../node/client/feed/watch.ts';
 import type { TableEndpoints } from '../../../node/client/tables/endpoints.ts';
-import { proveOutcome } from '../../../node/client/tables/read/outcome-proof.ts';
+import { type CallProof, proveCall } from '../../../node/client/tables/read/prove-call.ts';
 import { audited, type ProvedRecord, provedRecord } from '../../../node/client/tables/read/read.ts';
 import type { TableSession } from '../../../node/client/tables/session.ts';
 import { explainProof } from '../../../node/verifier/explain/explain.ts';
 import { TableError, wrongAnswer } from '../../../node/verifier/tables/error.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
 import type { ProofTrace } from '../../../protocol/receipt/trace.ts';
 import { groupLogCodec, logBytesMax } from '../../../protocol/table/encoding/orders.ts';
@@ -32,7 +33,6 @@ export type TableCall = ListedTransition &
     readonly kind: 'transaction' | 'bulk' | 'import' | 'edit' | 'unread';
     /** Null if the input names none. */
     readonly operation: string | null;
-    readonly tag: string;
     readonly message: string | null;
     readonly reply: string | null;
     /** The lines of an import. */
@@ -57,13 +57,12 @@ function importOf(lines: Uint8Array): Pick<TableCall, 'kind' | 'operation' | 'li
 
 /** In the order in which they ran. */
 export function callsOf({ input, ...listed }: ReadTransition): readonly TableCall[] {
-  const { group, edit, conversion, batch, each, writer, tag, failure } = listed.transition;
+  const { group, edit, conversion, batch, each, writer, failure } = listed.transition;
   const whole = {
     ...listed,
     order: 0,
     line: 0,
     writer,
-    tag,
     operation: null,
     message: each,
     reply: null,
@@ -80,7 +79,7 @@ export function callsOf({ input, ...listed }: ReadTransition): readonly TableCal
   const log = groupLogCodec.decode(input);
   // The log can list further orders, which the group has left in the queue.
   return log.orders.slice(0, log.outcomes?.length).flatMap((one, order): readonly TableCall[] => {
-    const sent = { ...whole, order, writer: hex(one.writer), tag: `${one.tag}` };
+    const sent = { ...whole, order, writer: hex(one.writer) };
     if (one.entry === 'step')
       return [{ ...sent, ...importOf(one.lines), sharesGroup: log.orders.length > 1 }];
     const outcomes = log.outcomes?.[order]?.length ? log.outcomes[order] : null;
@@ -169,21 +168,18 @@ export async function provedTransition(
 
 export type CallName = Pick<TableCall, 'table' | 'order' | 'line'> & { readonly number: number };
 
-/** The network keeps the receipt of an order for a limited time, and a writer can use its tag again. */
-async function outcomeProofOf(session: TableSession, call: TableCall): Promise<Uint8Array | null> {
-  const table = unhex(call.table)!;
-  const receipt = await session.ask
-    .order(table, unhex(call.writer)!, call.tag, 0)
-    .catch((error: unknown) => (isUnavailable(error) ? null : Promise.reject(error)));
-  const ended = receipt?.length ? audited(session, table, receipt) : null;
-  const isOwn =
-    ended?.kind === 'transition' &&
-    ended.record.number === call.transition.number &&
-    ended.order?.place === call.order;
-  return isOwn ? (await proveOutcome(session, table, receipt!, call.line)).proof : null;
+/** Null if the receipt of its transition is the only proof that the node has. */
+async function proofInGroup(session: TableSession, call: TableCall): Promise<CallProof | null> {
+  const { group, after } = call.transition;
+  if (!group || after === null) return null;
+  const wanted = { version: after.version, order: call.order + 1, line: call.line || undefined };
+  // A log can list orders that its group has left in the queue.
+  return proveCall(session, unhex(call.table)!, wanted).catch(
+    nullIfError(TableError, 'TABLE_CALL_UNPROVABLE', 'TABLE_CALL_UNKNOWN'),
+  );
 }
 
-/** `proof` is that of the call's outcome if there is one, and otherwise the receipt of its transition. */
+/** `proof` is that of the call's outcome if there is one, and otherwise a receipt. */
 export type ShownCall = {
   readonly call: TableCall;
   readonly proved?: {
@@ -204,13 +200,11 @@ export async function provedCall(
   if (call === undefined)
     throw new TableError('TABLE_NO_OUTCOME', 'there is no such call, or the node no longer has it');
   report({ call });
-  const hasOutcome = call.kind === 'transaction' && call.failure === null;
-  const own = hasOutcome ? await outcomeProofOf(session, call) : null;
-  const proof = own ?? receipt;
+  const { proof = receipt, outcome = null } = (await proofInGroup(session, call)) ?? {};
   const trace: ProofTrace = [];
   audited({ ...session, trace }, unhex(table)!, proof);
   return {
     call,
-    proved: { proof, isOwnProof: own !== null, explanation: explainProof(trace, []) },
+    proved: { proof, isOwnProof: outcome !== null, explanation: explainProof(trace, []) },
   };
 }

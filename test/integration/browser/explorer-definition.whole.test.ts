@@ -51,6 +51,13 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
       await route.fulfill({ response, body: Buffer.from(body, 'latin1') });
     });
 
+  /** The node answers as it does for a transition that it lacks. */
+  const lose = (part: 'orders' | 'program') =>
+    browser.context.route(new RegExp(`/transitions/\\d+/${part}`), async (route) => {
+      const asked = route.request().url();
+      const url = asked.replace(/transitions\/\d+/, 'transitions/9999');
+      await route.fulfill({ response: await route.fetch({ url }) });
+    });
   /** What the proof on a call's page shows. */
   const savedProof = async () => {
     const download = page.waitForEvent('download');
@@ -150,7 +157,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     const proved = await savedProof();
     expect(proved).toMatchObject({ kind: 'outcome', key: 'pay', reply: '{"reply":{"left":4266}}' });
 
-    await browser.context.route(/\/orders\//, (route) => route.fulfill({ status: 204 }));
+    await lose('orders');
     await page.reload();
     await shows('Proof', /no longer has a proof of this call alone.*Save the receipt/s);
   });
@@ -290,13 +297,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
       reply: `{"reply":{"left":${cents - 31}}}`,
     });
 
-    await browser.context.route(/\/transitions\/\d+\/program/, async (route) => {
-      const unknown = route
-        .request()
-        .url()
-        .replace(/\d+\/program/, '9999/program');
-      await route.fulfill({ response: await route.fetch({ url: unknown }) });
-    });
+    await lose('program');
     await page.goBack();
     await shows(
       'History',
