@@ -143,7 +143,7 @@ export type {
   WriteOutcome,
   WriterSendOptions,
 } from './tables/write-types.ts';
-export type { BulkCallOptions } from './typed/access.ts';
+export type { BulkCallOptions, TableReadOptions } from './typed/access.ts';
 export type { OperationOutcome } from './typed/calls.ts';
 export { type OpenTableOptions, openTable } from './typed/client.ts';
 export type { RefusalOf, TableClient } from './typed/client-types.ts';

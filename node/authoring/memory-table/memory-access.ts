@@ -13,10 +13,18 @@ import type { RequestOutcome } from '../../client/requests/outcome.ts';
 import { markerKeptMs, markerKeyOf, type SignedRequest } from '../../client/requests/request.ts';
 import { checkedRequest } from '../../client/tables/batches/request.ts';
 import { checkDeadline } from '../../client/tables/order/deadline.ts';
+import { unknownVersion } from '../../client/tables/read/earlier-version.ts';
 import { failureError } from '../../client/tables/read/outcomes.ts';
 import { refusalsIn } from '../../client/tables/read/read.ts';
-import type { OpenedVersion, SentBatch, SentCall, TableAccess } from '../../client/typed/access.ts';
+import type {
+  OpenedVersion,
+  ReadableVersion,
+  SentBatch,
+  SentCall,
+  TableAccess,
+} from '../../client/typed/access.ts';
 import { beforeWrite } from '../../client/typed/calls.ts';
+import { beforeDeployment } from '../../client/typed/errors.ts';
 import type { OutlinedSandbox } from '../../client/typed/outline.ts';
 import { readRows } from '../../client/typed/reads.ts';
 import { demand } from '../../definition/checks.ts';
@@ -53,6 +61,10 @@ export type MemoryState = {
   program: MemoryProgram;
   view: TrieView;
   version: number;
+  /** When that version was made. */
+  madeMs: number;
+  /** The versions before it, each with its last program. */
+  readonly earlier: Pick<MemoryState, 'program' | 'view' | 'version' | 'madeMs'>[];
   /** The last write. Each begins when the one before it has ended. */
   queue: Promise<unknown>;
   /** Resolves at the next change of the rows or the program. */
@@ -70,7 +82,8 @@ export function emptyState(
   const changed = Promise.withResolvers<void>();
   const clock = { timeMs };
   const owners = [owner];
-  return { clock, createdMs: timeMs, owners, fuel, program, view, version: 0, queue, changed };
+  const versions = { view, version: 0, madeMs: timeMs, earlier: [] };
+  return { clock, createdMs: timeMs, owners, fuel, program, ...versions, queue, changed };
 }
 
 export function wakeWatchers(state: MemoryState): void {
@@ -88,8 +101,14 @@ function hostOf({ view, program: { sandbox } }: MemoryState) {
   return { blobs: new TableBlobs(), tries, sandbox };
 }
 
+/** Each earlier version keeps its replaced rows in memory. */
+const earlierCountMax = 1_000;
+
 /** Returns the new version. */
 function commit(state: MemoryState, { top }: TrieView): number {
+  const { program, view, version, madeMs, earlier } = state;
+  if (earlier.push({ program, view, version, madeMs }) > earlierCountMax) earlier.shift();
+  state.madeMs = state.clock.timeMs;
   state.view = new TrieView(separator, top);
   wakeWatchers(state);
   return ++state.version;
@@ -121,6 +140,19 @@ function latestVersion(state: MemoryState): OpenedVersion {
         await abortable(state.changed.promise, signal);
     },
   };
+}
+
+function earlierVersion(state: MemoryState, at: number | Date): ReadableVersion {
+  const isTime = at instanceof Date;
+  const found = [...state.earlier, state].findLast(({ version, madeMs }) =>
+    isTime ? madeMs <= +at && +at <= state.clock.timeMs : version === at,
+  );
+  if (found === undefined)
+    throw unknownVersion(
+      `the table in memory has no version ${isTime ? `of ${at.toISOString()}` : at}`,
+    );
+  if (found.program !== state.program) throw beforeDeployment(found.version);
+  return { ...latestVersion({ ...state, ...found }), timeMs: isTime ? +at : found.madeMs };
 }
 
 async function sendLine(state: MemoryState, writer: Uint8Array, line: string): Promise<SentCall> {
@@ -207,6 +239,10 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
       signal?.throwIfAborted();
       if (state.version >= minVersion) return latestVersion(state);
       throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
+    },
+    earlier: async (at, { signal }) => {
+      signal?.throwIfAborted();
+      return earlierVersion(state, at);
     },
     firstOutline: state.program.sandbox.outline ?? null,
     preferNextNode: () => undefined,

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { looksLikeTime, safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { withoutRepeats } from '../../base/text.ts';
+import type { TableSession } from '../../client/tables/session.ts';
 import type { ArchivedVersion } from '../../mirror/archive.ts';
 import type { MirrorDatabase } from '../../mirror/database.ts';
 import type { Context } from '../frame/command.ts';
@@ -14,7 +15,7 @@ import { parseTime, textOption } from './open.ts';
 export const versionOptions = {
   at: textOption(
     'N|before|TIME',
-    'Version to read. A time such as 2026-06-30T23:59Z needs --mirror. Default: the latest.',
+    'Version to read, or a time such as 2026-06-30T23:59Z. Default: the latest.',
   ),
   mirror: textOption(
     'DATABASE',
@@ -32,10 +33,22 @@ export function parseAt(at: string | undefined): number | 'before' | undefined {
   if (at === undefined || at === 'before') return at;
   const version = looksLikeTime(at) ? null : safeNumber(at);
   if (version !== null && version < 10 ** 14) return version;
-  throw usageError(
-    `--at ${at} is not a version`,
-    'Give a number, or the word before. A time needs --mirror.',
-  );
+  throw usageError(`--at ${at} is not a version`, 'Give a number, a time, or the word before.');
+}
+
+export function parseVersionOrTime(at: string | undefined): ReturnType<typeof parseAt> | Date {
+  return looksLikeTime(at ?? '') ? new Date(parseTime('--at', at!)) : parseAt(at);
+}
+
+/** Turns a time into a version, with the records of a node. */
+export async function versionOnNode(
+  session: TableSession,
+  table: Uint8Array,
+  at: ReturnType<typeof parseVersionOrTime>,
+): Promise<ReturnType<typeof parseAt>> {
+  if (!(at instanceof Date)) return at;
+  const { earlierVersion } = await import('../../client/tables/read/earlier-version.ts');
+  return (await earlierVersion(session, table, at)).version;
 }
 
 /** Whether a target is a string of psql such as `host=db dbname=books`, and not a path that resembles one. */
@@ -71,9 +84,7 @@ export async function archivedVersion(
   mirror: string,
   values: VersionValues,
 ): Promise<ArchivedVersion> {
-  const at = looksLikeTime(values.at ?? '')
-    ? new Date(parseTime('--at', values.at!))
-    : parseAt(values.at);
+  const at = parseVersionOrTime(values.at);
   const trust = await readTrust(values.trust ?? null, context);
   if (trust === null)
     throw usageError(

@@ -26,17 +26,19 @@ type OperationCall = TableCall &
   OptionValues<typeof inputFileOptions> &
   Readonly<Record<'from' | 'into', string | undefined>> & {
     readonly access: TableAccess;
+    readonly at: number | Date | undefined;
     readonly acceptLossOf: readonly string[];
   };
 
 /** About one screen. */
 const shownRefusalsMax = 20;
 
-async function callQuery({ context, access, opened, operation, input }: OperationCall) {
+async function callQuery({ context, access, opened, operation, input, at }: OperationCall) {
   const latest = async () => opened;
   const answer = await askProgram(
     { ...access, latest },
     { key: operation, message: { query: input } },
+    { at },
   ).catch((error: unknown) => {
     if (!(error instanceof RefusalError)) throw error;
     if (context.output.json)

@@ -6,6 +6,7 @@ import { priceLimit } from '../account/keys.ts';
 import { maxAge } from '../connection/connect.ts';
 import { defineCommand, flagOf, type OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { parseVersionOrTime, versionOptions } from './archive.ts';
 import { inputFileOptions } from './input-file.ts';
 import {
   countOption,
@@ -21,6 +22,7 @@ import { ticketsOf } from './supervise-ticket.ts';
 
 const options = {
   maxAge,
+  at: versionOptions.at,
   id: textOption('ID', 'Idempotency key of a transaction. It needs --created-ms.'),
   createdMs: countOption(
     'MS',
@@ -41,7 +43,7 @@ const options = {
 } as const;
 
 const kinds = {
-  query: { title: 'a query', takes: ['input', 'maxAge'] },
+  query: { title: 'a query', takes: ['input', 'maxAge', 'at'] },
   transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs', 'receipt'] },
   bulk: { title: 'a bulk operation', takes: ['input', 'fuel', 'receipt'] },
   import: {
@@ -111,6 +113,7 @@ export const tableCall = defineCommand({
         '--id and --created-ms must be given together',
         `Repeat both in every retry. For a first attempt, use --created-ms ${Date.now()}.`,
       );
+    const wanted = parseVersionOrTime(values.at);
     const fuel = values.fuel === undefined ? undefined : BigInt(values.fuel);
     await withSession(
       context,
@@ -131,7 +134,8 @@ export const tableCall = defineCommand({
         const session = kind === 'query' ? reading : await writingSession();
         const hasTicket = kind === 'bulk' || kind === 'transaction';
         if (!hasTicket) context.output.writing(kind === 'query' ? null : false);
-        const call = { ...values, context, session, address, opened, input, fuel };
+        const at = wanted === 'before' ? opened.version - 1 : wanted;
+        const call = { ...values, context, session, address, opened, input, fuel, at };
         try {
           if (kind === 'transaction')
             await (await import('./call-transaction.ts')).callTransaction(call);

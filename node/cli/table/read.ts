@@ -24,7 +24,7 @@ import { streamToTarget } from '../frame/files.ts';
 import { otherRowsOption, proofOption, saveProof } from '../frame/proof-file.ts';
 import { checkTarget, writeTarget } from '../frame/write-files.ts';
 import { outputOptions } from '../job/sql-output.ts';
-import { archivedVersion, parseAt, versionOptions } from './archive.ts';
+import { archivedVersion, parseVersionOrTime, versionOnNode, versionOptions } from './archive.ts';
 import { tableAudit } from './audit.ts';
 import { hashingRows, isRestorable } from './backup.ts';
 import { jsonLinesOf, type OpenRows, type RowEncoder, rowEncoder } from './export-formats.ts';
@@ -112,10 +112,11 @@ const get = defineCommand({
       mirror === undefined ? undefined : await archivedVersion(context, mirror, values);
     const known = archived && oneRow(await readByUserKeys(null, [key], archived.prove));
     if (known && values.statement === undefined) return report(archived.table, known);
-    const at = archived ? undefined : parseAt(values.at);
+    const wanted = archived ? undefined : parseVersionOrTime(values.at);
     const named = { ...values, table: archived ? hex(archived.table) : values.table };
     return withTables(context, named, 'read', async ({ tables, table, session }) => {
       const address = tables.address(table);
+      const at = await versionOnNode(session, address, wanted);
       const row =
         known ??
         (at === undefined
@@ -156,8 +157,9 @@ const exportRows = defineCommand({
     const encoder = rowEncoder(out, values, context.output.warn);
     if (out !== '-') await checkTarget(out);
     if (mirror === undefined) {
-      const at = parseAt(values.at);
-      return withTables(context, values, 'read', async ({ tables, table }) => {
+      const wanted = parseVersionOrTime(values.at);
+      return withTables(context, values, 'read', async ({ tables, table, session }) => {
+        const at = await versionOnNode(session, tables.address(table), wanted);
         const rows = await tables.rows(table, at);
         await writeRows(context, out, encoder, () => rows, rows);
       });

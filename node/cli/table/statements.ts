@@ -15,7 +15,7 @@ import type { TableSession } from '../../client/tables/session.ts';
 import { howMany } from '../../client/tables/text.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { archivedVersion, parseAt, versionOptions } from './archive.ts';
+import { archivedVersion, parseVersionOrTime, versionOnNode, versionOptions } from './archive.ts';
 import { printResult, tableArgument, tableOptions, withTables } from './open.ts';
 
 const suffix = '.statement';
@@ -109,7 +109,7 @@ export const tableStatements = defineCommand({
     const at = values.at ?? (saved === null ? undefined : `${saved.version}`);
     const archived =
       mirror === undefined ? undefined : await archivedVersion(context, mirror, { ...values, at });
-    const requested = archived ? undefined : parseAt(at);
+    const wanted = archived ? undefined : parseVersionOrTime(at);
     const table = archived ? hex(archived.table) : values.table;
     return withTables(context, { ...values, table }, 'read', async ({ tables, table, session }) => {
       const other = usageError(
@@ -119,6 +119,7 @@ export const tableStatements = defineCommand({
       if (saved !== null && !sameBytes(saved.table, tables.address(table))) throw other;
       const { provableVersion } = await import('../../client/tables/read/many-rows.ts');
       const { openVersion } = await import('../../client/tables/read/version.ts');
+      const requested = await versionOnNode(session, tables.address(table), wanted);
       const version =
         archived ?? (await provableVersion(session, tables.address(table), requested, openVersion));
       if (saved !== null && saved.version !== version.version) throw other;

@@ -16,22 +16,23 @@ export function positionOf({ head, timeMs, proof }: FeedHead): ProvedPosition {
   return { version: head.version, root: head.root, next: head.transitions, timeMs, proof };
 }
 
-/** Searches the receipts, because a node's journal goes further back than its list of transitions. */
-export async function positionAt(source: FeedSource, version: number): Promise<ProvedPosition> {
-  if (!Number.isSafeInteger(version) || version < 0)
-    throw new TableError('TABLE_MALFORMED', 'the version must be a whole number');
-  const latest = await source.head();
-  const { head } = latest;
-  if (version > head.version)
-    throw new TableError('TABLE_VERSION_UNKNOWN', `the table is at version ${head.version}`);
-  // The last record from an earlier version, and the first one from this version or a later one.
+/**
+ * Searches the receipts, because a node's journal goes further back than its list of transitions.
+ * @returns The first record that `isAfter` accepts, its number `next`, and the record before it. A record is
+ * null if there is none, and `before` also if the node lacks it.
+ */
+export async function recordsAround(
+  source: Pick<FeedSource, 'record'>,
+  count: number,
+  isAfter: (record: FeedRecord['record']) => boolean,
+): Promise<Record<'before' | 'after', FeedRecord | null> & { next: number }> {
   let before: FeedRecord | null = null;
   let after: FeedRecord | null = null;
   let next = 0;
-  for (let end = head.transitions; next < end; ) {
+  for (let end = count; next < end; ) {
     const middle = Math.floor((next + end) / 2);
     const found = await source.record(middle);
-    if (found !== null && found.record.version >= version) {
+    if (found !== null && isAfter(found.record)) {
       after = found;
       end = middle;
     } else {
@@ -39,6 +40,21 @@ export async function positionAt(source: FeedSource, version: number): Promise<P
       next = middle + 1;
     }
   }
+  return { before, after, next };
+}
+
+export async function positionAt(source: FeedSource, version: number): Promise<ProvedPosition> {
+  if (!Number.isSafeInteger(version) || version < 0)
+    throw new TableError('TABLE_MALFORMED', 'the version must be a whole number');
+  const latest = await source.head();
+  const { head } = latest;
+  if (version > head.version)
+    throw new TableError('TABLE_VERSION_UNKNOWN', `the table is at version ${head.version}`);
+  const { before, after, next } = await recordsAround(
+    source,
+    head.transitions,
+    (record) => record.version >= version,
+  );
   const outcome = before?.record.outcome;
   if (outcome?.kind === 'done' && before!.record.version + 1 === version)
     return {

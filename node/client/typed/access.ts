@@ -21,17 +21,22 @@ export type RecencyOptions = {
   readonly signal?: AbortSignal | undefined;
 };
 
+/** The options of a read or a query. */
+export type TableReadOptions = RecencyOptions & {
+  /** An earlier version, or a time at which it was current. Default: the latest version. */
+  readonly at?: number | Date | undefined;
+};
+
 /** A proved version, and a chain time at which it was the latest. */
 export type ReadPoint = { readonly version: number; readonly timeMs: number };
 
-export type OpenedVersion = ReadPoint & {
+/** What a read needs from a version. */
+export type ReadableVersion = ReadPoint & {
   readonly scope: RequestScope;
-  readonly rowCount: number;
   /** Everything that it shows is checked against the version's root. */
   readonly open: TrieOpener;
   /** The lines that a scan yields in place of the stored ones, to check an edit before it is made. */
   readonly editedPages?: () => AsyncIterable<{ readonly lines: readonly string[] }>;
-  readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   /** The JavaScript runtime of the program that is installed at this version. */
   readonly runtime: () => Promise<number>;
   /** The outline in that program's section, if it has one. Readers use `outline.ts`. */
@@ -40,12 +45,18 @@ export type OpenedVersion = ReadPoint & {
   readonly withProgram: <T>(use: (sandbox: TableSandbox) => Promise<T>) => Promise<T>;
   /** The same for two versions that have the same program. */
   readonly programId: string | object;
+  /** Tells a watcher that the answer depends only on these of the queries that were opened. */
+  readonly narrowReads?: (used: readonly TrieQuery[]) => void;
+};
+
+/** The latest version. */
+export type OpenedVersion = ReadableVersion & {
+  readonly rowCount: number;
+  readonly proveRange: (prefix: string) => Promise<Uint8Array>;
   /** How long ago this version was known to be the latest. */
   readonly age: AgeOfBlock;
   /** Resolves when a span or the program may differ from this version. That is a hint, and proves nothing. Rejects if there are no hints. */
   readonly awaitChange: (spans: readonly WatchedSpan[], signal: AbortSignal) => Promise<void>;
-  /** Tells a watcher that the answer depends only on these of the queries that were opened. */
-  readonly narrowReads?: (used: readonly TrieQuery[]) => void;
 };
 
 export type SentCall = Omit<WriteOutcome, 'line' | 'receipt'> & {
@@ -68,10 +79,12 @@ export type TableAccess = {
   readonly writer: string;
   /** Never returns an earlier version than any call of this object has returned before. */
   readonly latest: (recency: RecencyOptions) => Promise<OpenedVersion>;
+  /** Rejects unless the version had the program that is installed now. */
+  readonly earlier: (at: number | Date, recency: RecencyOptions) => Promise<ReadableVersion>;
   /** The outline that the program carried when the table was opened. */
   readonly firstOutline?: DefinitionOutline | null;
   /** Set by a client that has its own definition. See `input-checks.ts`. */
-  readonly checkInput?: (opened: OpenedVersion, line: TableMessage) => Promise<void>;
+  readonly checkInput?: (opened: ReadableVersion, line: TableMessage) => Promise<void>;
   /** Call this if the node proves nothing recent. */
   readonly preferNextNode: () => void;
   readonly send: (line: TableMessage, options: WriterSendOptions) => Promise<SentCall>;

@@ -141,6 +141,7 @@ export async function submitRequest(
     );
     return isUnchecked ? { ...sent, reply: null, refusal, cause: 'refused' } : sent;
   };
+  await beforeWrite(() => checkFields('$submit', deadline, ['timeoutMs', 'signal']), true);
   return send({ send: sendSigned }, await beforeWrite(() => parseRequest(request)), deadline, true);
 }
 

@@ -19,7 +19,7 @@ import type { TableRow } from '../../verifier/tables/batch.ts';
 import type { OutcomeOptions, RequestOutcome } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import type { WriteDeadline } from '../tables/order/deadline.ts';
-import type { BulkCallOptions, ReadPoint, RecencyOptions, TicketedOptions } from './access.ts';
+import type { BulkCallOptions, ReadPoint, TableReadOptions, TicketedOptions } from './access.ts';
 import type { BulkOutcome } from './bulk-calls.ts';
 import type { OnceOptions, OperationOutcome, SigningOptions } from './calls.ts';
 import type { EventReadOptions, StreamEvent, StreamPage } from './events.ts';
@@ -59,7 +59,7 @@ type MethodsByKind<Input, Reply, Refusal> = {
     ) => Promise<RequestOutcome<Reply>>;
   };
   query: {
-    (...given: CallArguments<Input, RecencyOptions>): Promise<ProvedValue<Reply>>;
+    (...given: CallArguments<Input, TableReadOptions>): Promise<ProvedValue<Reply>>;
     /** Yields the answer, and then each new one. */
     readonly watch: (
       ...given: CallArguments<Input, LiveOptions>
@@ -102,12 +102,14 @@ type CollectionClient<
   Id = IdOf<C>,
 > = {
   /** `value` is null if there is no such row. */
-  readonly get: (id: Id, options?: RecencyOptions) => Promise<ProvedValue<Row | null>>;
+  readonly get: (id: Id, options?: TableReadOptions) => Promise<ProvedValue<Row | null>>;
   readonly list: (
-    ...given: AnyListArguments<C, RecencyOptions>
+    ...given: AnyListArguments<C, TableReadOptions>
   ) => Promise<IndexPage<Row, Id> & ReadPoint>;
   /** Yields every row of one version, in no particular order. It needs no index, but downloads the whole table. */
-  readonly all: (options?: RecencyOptions) => AsyncIterable<ProvedValue<Row> & { readonly id: Id }>;
+  readonly all: (
+    options?: TableReadOptions,
+  ) => AsyncIterable<ProvedValue<Row> & { readonly id: Id }>;
   /** Yields the row or null, and then each change. */
   readonly watch: (id: Id, options?: LiveOptions) => AsyncIterable<LiveAnswer<Row | null>>;
   /** Yields one page of a list, and then each change. */
@@ -122,7 +124,7 @@ type CollectionClient<
 
 type CounterClient = {
   /** `value` is 0 if nothing has been added. */
-  readonly get: (id: string, options?: RecencyOptions) => Promise<ProvedValue<number>>;
+  readonly get: (id: string, options?: TableReadOptions) => Promise<ProvedValue<number>>;
   /** Yields the value, and then each change. */
   readonly watch: (id: string, options?: LiveOptions) => AsyncIterable<LiveAnswer<number>>;
   /** The counter's key in the table. */

@@ -27,7 +27,7 @@ import {
   tableAccountOf,
 } from '../tables/tables.ts';
 import type { TrustOption } from '../trust-option.ts';
-import type { RecencyOptions, TableAccess } from './access.ts';
+import type { TableAccess, TableReadOptions } from './access.ts';
 import { buildIndexes, runBulkOperation } from './bulk-calls.ts';
 import {
   attemptTransaction,
@@ -109,7 +109,7 @@ function methodOf(
     case 'signed':
       return signedMethod(access, name, input);
     case 'query': {
-      const ask = (query: unknown, recency?: RecencyOptions) =>
+      const ask = (query: unknown, recency?: TableReadOptions) =>
         askProgram(access, { key: name, message: { query } }, recency, rows);
       return Object.assign(takingAtMost(2, name, ask), queryWatchers(live, name, rows));
     }

@@ -19,7 +19,7 @@ import type {
   RowId,
 } from '../../definition/types.ts';
 import { parseRow } from '../../verifier/tables/batch.ts';
-import type { OpenedVersion, RecencyOptions, TableAccess } from './access.ts';
+import type { ReadableVersion, TableAccess, TableReadOptions } from './access.ts';
 import { takingAtMost } from './calls.ts';
 import {
   definitionAdvice,
@@ -31,10 +31,10 @@ import {
 } from './declared.ts';
 import { RefusalError } from './errors.ts';
 import { knownOutline } from './outline.ts';
-import { answerReads, openRecent, readRows } from './reads.ts';
+import { answerReads, openForRead, readRows } from './reads.ts';
 import { scanPages } from './scan.ts';
 
-export type ListOptions = AnyListOptions & AnyPrefixOptions & RecencyOptions;
+export type ListOptions = AnyListOptions & AnyPrefixOptions & TableReadOptions;
 
 /** A list by prefix has all of its options in its first argument. */
 export function listOptions<Options extends ListOptions>(
@@ -62,9 +62,9 @@ function refuserOf(name: string): Refuser {
 }
 
 export function counterOf(access: TableAccess, name: string) {
-  const get = async (id: string, recency?: RecencyOptions) => {
+  const get = async (id: string, recency?: TableReadOptions) => {
     const key = rowKey(name, id);
-    const opened = await openRecent(access, recency);
+    const opened = await openForRead(access, recency);
     const outline = await knownOutline(opened);
     if (outline !== null && !outline.counters?.includes(name)) throw undeclared('counter', name);
     const [stored] = await readRows(opened, [key].filter(isStorable));
@@ -137,7 +137,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
   const idAt = (key: string): RowId => ids.idOf(ids.textOfKey(key)!);
   const readerFor = rowReaderOf(data, name, idAt);
   const declared = { name, indexes, ...(idParts && { idParts }), sources: moves.sources };
-  const listedAt = async (opened: OpenedVersion, index?: string): Promise<ListedCollection> => {
+  const listedAt = async (opened: ReadableVersion, index?: string): Promise<ListedCollection> => {
     const outline = await knownOutline(opened);
     // The list itself reports an index that the client lacks.
     const ownIndex = index !== undefined && Object.hasOwn(indexes, index) ? index : undefined;
@@ -148,7 +148,7 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     return { ...declared, table, refuse, compare, marksCursors: !isSecond, read };
   };
   const proveGroup = async (index: string, group: IndexGroup): Promise<Uint8Array> => {
-    const opened = await openRecent(access);
+    const opened = await access.latest({});
     const listed = await listedAt(opened, index);
     // A list rejects an index that is unknown, incomplete or without groups.
     const work = listRows({ ...listed, read: orStored(listed.read) }, index, { group, limit: 1 });
@@ -156,9 +156,9 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
     return opened.proveRange(groupPrefix(`${name}.${index}`, group));
   };
   const keyOf = (id: RowId): string => ids.keyOf(ids.textOf(id));
-  const get = async (id: RowId, recency?: RecencyOptions) => {
+  const get = async (id: RowId, recency?: TableReadOptions) => {
     const key = keyOf(id);
-    const opened = await openRecent(access, recency);
+    const opened = await openForRead(access, recency);
     const { read } = await listedAt(opened);
     const keys = [key, ...moves.formerKeys(key)].filter(isStorable);
     const found = await readRows(opened, keys);
@@ -169,14 +169,14 @@ export function collectionOf(access: TableAccess, name: string, data: DataDeclar
   };
   const list = async (by: string | ListOptions, options?: ListOptions) => {
     const isIndex = typeof by === 'string';
-    const { maxAgeMs, minVersion, signal, ...bounds } = listOptions(by, options);
-    const opened = await openRecent(access, { maxAgeMs, minVersion, signal });
+    const { at, maxAgeMs, minVersion, signal, ...bounds } = listOptions(by, options);
+    const opened = await openForRead(access, { at, maxAgeMs, minVersion, signal });
     const listed = await listedAt(opened, isIndex ? by : undefined);
     const work = isIndex ? listRows(listed, by, bounds) : listRows(listed, bounds);
     return { ...(await answerReads(opened, work)), version: opened.version, timeMs: opened.timeMs };
   };
-  async function* all(recency?: RecencyOptions) {
-    const opened = await openRecent(access, recency);
+  async function* all(recency?: TableReadOptions) {
+    const opened = await openForRead(access, recency);
     const { version, timeMs } = opened;
     const listed = await listedAt(opened);
     await answerReads(opened, checkMoved(listed));

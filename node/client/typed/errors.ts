@@ -29,6 +29,12 @@ export function callFailed(operation: string, reason: string, source: string | n
   return new TableError('TABLE_CALL_FAILED', `${operation} has failed: ${reason}${place}`);
 }
 
+/** A former program's answers could have other types, and the installed program could misread the old rows. */
+export function beforeDeployment(version: number): TableError {
+  const message = `version ${version} may have had another program than the installed one, so only untyped reads can show its rows`;
+  return new TableError('TABLE_READ_BEFORE_DEPLOY', message);
+}
+
 /** For a local run whose failure is an answer. Any other error is thrown again. */
 export function nullIfCallFailed(error: unknown): null {
   if (error instanceof RefusalError) return null;

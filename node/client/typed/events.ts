@@ -7,10 +7,10 @@ import type { KeyedValue } from '../../definition/list.ts';
 import { isReadable, type ValueShape } from '../../definition/shapes.ts';
 import type { StandardSchema } from '../../definition/types.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
+import type { ReadableVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
 import { doubtfulField, objectsIn, ownShape, undeclared } from './declared.ts';
 import { knownOutline } from './outline.ts';
-import { openRecent, readRows } from './reads.ts';
+import { openForRead, readRows } from './reads.ts';
 
 declare module '../../verifier/tables/error.ts' {
   interface TableErrorDetail {
@@ -68,7 +68,7 @@ function parseCursor(cursor: string, stream: string): EventCursor {
 
 /** The number of the last event that was emitted by a time. Times never decrease along a stream. */
 async function lastEventBy(
-  opened: OpenedVersion,
+  opened: ReadableVersion,
   stream: string,
   { first, last }: StreamBounds,
   timeMs: number,
@@ -86,7 +86,7 @@ async function lastEventBy(
 
 /** Whether the stream has a later event in place of the one that a cursor names. */
 async function isUndone(
-  opened: OpenedVersion,
+  opened: ReadableVersion,
   stream: string,
   { last }: StreamBounds,
   { handled, emittedMs }: EventCursor,
@@ -152,7 +152,7 @@ async function readStored(
   access: TableAccess,
   stream: string,
   options: EventReadOptions,
-): Promise<StreamPage<unknown> & { readonly opened: OpenedVersion }> {
+): Promise<StreamPage<unknown> & { readonly opened: ReadableVersion }> {
   checkFields('a read of events', options, ['after', 'limit', 'maxAgeMs', 'minVersion', 'signal']);
   const { after = null, limit = pageEventsMax, ...recency } = options;
   const given = after === null ? null : parseCursor(after, stream);
@@ -162,7 +162,7 @@ async function readStored(
   lastSeen.set(access, seen);
   const seenName = (createdMs = 0): string => `${createdMs} ${stream}`;
   const seenBefore = seen.get(seenName(given?.createdMs)) ?? 0;
-  const opened = await openRecent(access, recency);
+  const opened = await openForRead(access, recency);
   const { version, timeMs, scope } = opened;
   const isSecond = (await opened.runtime()) === 2;
   const cursorOf = (number: number, emittedMs?: number | null): string =>

@@ -7,7 +7,7 @@ import { awaitOutcome } from '../requests/outcome.ts';
 import { applyBatch } from '../tables/batches/apply.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
-import { openDefinition, openLatest, openRows } from './open-version.ts';
+import { openDefinition, openEarlier, openLatest, openRows } from './open-version.ts';
 import { provableCalls } from './provable-calls.ts';
 
 /**
@@ -39,12 +39,13 @@ function accessThrough(
 ): TableAccess {
   const address = hex(table);
   const writer = provableCalls(session, table, { fuel });
-  const latest: TableAccess['latest'] = ({ signal, maxAgeMs, minVersion }) =>
-    open(signal ? withSignal(session, signal) : session, table, { maxAgeMs, minVersion });
+  const until = (signal?: AbortSignal) => (signal ? withSignal(session, signal) : session);
   return {
     address,
     writer: hex(session.account),
-    latest,
+    latest: ({ signal, maxAgeMs, minVersion }) =>
+      open(until(signal), table, { maxAgeMs, minVersion }),
+    earlier: (at, { signal, maxAgeMs }) => openEarlier(until(signal), table, at, maxAgeMs),
     preferNextNode: () => nodeListOf(session.node)?.moveOn(),
     send: writer.send,
     apply: async (batch, options) => {

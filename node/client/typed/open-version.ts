@@ -1,4 +1,4 @@
-/** Opens the latest version of a table on a network, with its proved head and its installed program. */
+/** Opens a version of a table on a network, with its proved root and its installed program. */
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { blobCid, type Cid, formatCid } from '../../../protocol/merkle/blob.ts';
 import type { WatchRequest } from '../../api-schema/watched-spans.ts';
@@ -7,16 +7,19 @@ import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
 import { carriedOutline } from '../../program/outline-section.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { isUnavailable } from '../feed/source.ts';
 import { mismatch } from '../http/blob-transfer.ts';
 import { ApiError, isBehind } from '../http/error.ts';
-import type { Recency } from '../http/proved.ts';
+import { anyAge, type Recency } from '../http/proved.ts';
 import { checkedAnswer } from '../tables/endpoints.ts';
 import { fetchProgram, programOf } from '../tables/entry.ts';
+import { earlierVersion, versionGone } from '../tables/read/earlier-version.ts';
 import { provedRange } from '../tables/read/range.ts';
 import { provedRow } from '../tables/read/read.ts';
 import { remoteTrie } from '../tables/read/trie-version.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
-import type { OpenedVersion } from './access.ts';
+import type { OpenedVersion, ReadableVersion } from './access.ts';
+import { beforeDeployment } from './errors.ts';
 import { holdRequest } from './held-requests.ts';
 
 /** The pause before a node that has too many watchers is asked again. */
@@ -84,17 +87,36 @@ export async function openLatest(
   return version;
 }
 
+function throwAsStale(cause: unknown): never {
+  throw isBehind(cause) ? new TableError('TABLE_READ_STALE', cause.message, {}, { cause }) : cause;
+}
+
+export async function openEarlier(
+  session: TableSession,
+  table: Uint8Array,
+  at: number | Date,
+  maxAgeMs: number | undefined,
+): Promise<ReadableVersion> {
+  const found = await earlierVersion(session, table, at, maxAgeMs).catch(throwAsStale);
+  const { version, timeMs, programs } = found;
+  const latest = await openLatest(session, table, anyAge);
+  if (!programs.some((one) => one && hex(one) === latest.programId))
+    throw beforeDeployment(version);
+  const trie = remoteTrie(session.ask, table, found);
+  const open: ReadableVersion['open'] = (...given) =>
+    trie(...given).catch((error: unknown) => {
+      throw isUnavailable(error) ? versionGone(`version ${version}`, error) : error;
+    });
+  return { ...latest, version, timeMs, open };
+}
+
 /** The `programId` is empty if the table has no program. */
 export async function openRows(
   session: TableSession,
   table: Uint8Array,
   recency: Recency,
 ): Promise<{ name: string; version: OpenedVersion; checkDefinition: () => Promise<Uint8Array> }> {
-  const latest = await provedRow(session, table, '-', recency).catch((cause: unknown) => {
-    throw isBehind(cause)
-      ? new TableError('TABLE_READ_STALE', cause.message, {}, { cause })
-      : cause;
-  });
+  const latest = await provedRow(session, table, '-', recency).catch(throwAsStale);
   const { head, blockTimeMs } = latest;
   const { name, program } = head;
   if (head.format === 1 || head.separator !== separator) throw noDefinition(name);

@@ -2,7 +2,7 @@
 import type { DefinitionOutline } from '../../definition/outline.ts';
 import type { TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { OpenedVersion } from './access.ts';
+import type { ReadableVersion } from './access.ts';
 import { askWithRows } from './reads.ts';
 
 export const outlineKey = '$describe';
@@ -15,7 +15,7 @@ export type OutlinedSandbox = TableSandbox & { readonly outline?: DefinitionOutl
  * carries none, so it is run, and its outline has no `shapes`.
  */
 export async function outlineIn(
-  version: OpenedVersion,
+  version: ReadableVersion,
   sandbox?: OutlinedSandbox,
 ): Promise<DefinitionOutline> {
   const lines = [{ key: outlineKey, message: null }];
@@ -35,10 +35,10 @@ function nullIfUnavailable(error: unknown): null {
 
 /** A process reads few programs, and an outline has a few kilobytes. */
 const keptCountMax = 32;
-const kept = new Map<OpenedVersion['programId'], Promise<DefinitionOutline | null>>();
+const kept = new Map<ReadableVersion['programId'], Promise<DefinitionOutline | null>>();
 
 /** The outline of the installed program, for each read. Null if an old program cannot give it. */
-export async function knownOutline(opened: OpenedVersion): Promise<DefinitionOutline | null> {
+export async function knownOutline(opened: ReadableVersion): Promise<DefinitionOutline | null> {
   const { programId } = opened;
   // Each client downloads the program itself, so that none waits for another client's node.
   await opened.runtime();

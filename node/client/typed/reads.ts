@@ -26,7 +26,7 @@ import {
   type TableMessage,
 } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
-import type { OpenedVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
+import type { ReadableVersion, ReadPoint, TableAccess, TableReadOptions } from './access.ts';
 import { callFailed, RefusalError } from './errors.ts';
 import { type RowStandIns, rowStandIns } from './stand-ins.ts';
 
@@ -40,14 +40,19 @@ const queryKeyCountMax = 16 * transactLimits.keys;
 /** A value that was read from, or computed on, one proved version. */
 export type ProvedValue<Value> = ReadPoint & { readonly value: Value };
 
-export function openRecent(
+export function openForRead(
   access: TableAccess,
-  recency: RecencyOptions = {},
-): Promise<OpenedVersion> {
-  checkFields('a read', recency, ['maxAgeMs', 'minVersion', 'signal']);
+  options: TableReadOptions = {},
+): Promise<ReadableVersion> {
+  checkFields('a read', options, ['at', 'maxAgeMs', 'minVersion', 'signal']);
+  const { at, ...recency } = options;
   const { maxAgeMs = 0, minVersion = 0 } = recency;
   demand(maxAgeMs >= 0 && minVersion >= 0, 'maxAgeMs and minVersion must be numbers from 0');
-  return access.latest(recency);
+  if (at === undefined) return access.latest(recency);
+  const isValid = at instanceof Date ? !Number.isNaN(+at) : Number.isSafeInteger(at) && at >= 0;
+  demand(isValid, '"at" must be a version or a valid Date');
+  demand(recency.minVersion === undefined, 'a read takes "at" or "minVersion", but not both');
+  return access.earlier(at, recency);
 }
 
 function trieQueryOf(read: RowRead): TrieQuery {
@@ -57,7 +62,10 @@ function trieQueryOf(read: RowRead): TrieQuery {
 }
 
 /** The stored lines for each read. A key has one line or none. */
-async function fetchLines({ open }: OpenedVersion, reads: readonly RowRead[]): Promise<string[][]> {
+async function fetchLines(
+  { open }: ReadableVersion,
+  reads: readonly RowRead[],
+): Promise<string[][]> {
   if (reads.length === 0) return [];
   const queries = reads.map(trieQueryOf);
   const view = await open(queries);
@@ -69,7 +77,7 @@ async function fetchLines({ open }: OpenedVersion, reads: readonly RowRead[]): P
 }
 
 export async function readRows(
-  version: OpenedVersion,
+  version: ReadableVersion,
   reads: readonly RowRead[],
 ): Promise<unknown[]> {
   return (await fetchLines(version, reads)).map((lines, at) => {
@@ -78,7 +86,7 @@ export async function readRows(
   });
 }
 
-export async function answerReads<T>(version: OpenedVersion, work: ReadingRows<T>): Promise<T> {
+export async function answerReads<T>(version: ReadableVersion, work: ReadingRows<T>): Promise<T> {
   let next = work.next();
   while (!next.done) next = work.next(await readRows(version, next.value));
   return next.value;
@@ -95,7 +103,7 @@ type SandboxQuestion = {
 
 /** Rows for a program, which note the reads that have not been fetched. */
 function lazyRows(
-  version: OpenedVersion,
+  version: ReadableVersion,
   standIns: RowStandIns,
   suppose?: SandboxQuestion['suppose'],
 ) {
@@ -153,7 +161,7 @@ function hostRowsOf(linesOf: (read: RowRead) => readonly string[]): HostRows {
 }
 
 function taskOf(
-  { scope: { table, createdMs }, timeMs }: OpenedVersion,
+  { scope: { table, createdMs }, timeMs }: ReadableVersion,
   writer: string,
   lines: readonly TableMessage[],
 ): SequenceTask {
@@ -198,7 +206,7 @@ function replyOf(key: string, { result, notes }: FinishedRun, at = 0): unknown {
  * @param written - Receives the JSON of each key that a message writes.
  */
 export async function askWithRows<Value>(
-  version: OpenedVersion,
+  version: ReadableVersion,
   sandbox: TableSandbox,
   lines: readonly TableMessage[],
   values: ReadonlyMap<string, string>,
@@ -224,7 +232,7 @@ export async function askWithRows<Value>(
  * together.
  */
 export async function askSandbox(
-  opened: OpenedVersion,
+  opened: ReadableVersion,
   sandbox: TableSandbox,
   line: TableMessage,
   { writer, keyCountMax = transactLimits.keys, collections = {}, suppose }: SandboxQuestion,
@@ -258,14 +266,14 @@ export async function askSandbox(
   throw callFailed(line.key, 'it reads too many rows', null);
 }
 
-/** Runs a message that only reads in the installed program, on the latest version. */
+/** Runs a message that only reads in the installed program. */
 export async function askProgram<Value>(
   access: TableAccess,
   line: TableMessage,
-  recency?: RecencyOptions,
+  recency?: TableReadOptions,
   collections: DataDeclaration['rows'] = {},
 ): Promise<ProvedValue<Value>> {
-  const opened = await openRecent(access, recency);
+  const opened = await openForRead(access, recency);
   await access.checkInput?.(opened, line);
   const options = { writer: access.writer, keyCountMax: queryKeyCountMax, collections };
   const value = await opened.withProgram((sandbox) => askSandbox(opened, sandbox, line, options));

@@ -3,7 +3,7 @@ import { hex } from '../../../protocol/bytes.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { outlineQuery, pagesOfOutline } from '../../../protocol/table/trie/pages.ts';
 import { pageReader } from '../tables/read/trie-version.ts';
-import type { OpenedVersion } from './access.ts';
+import type { ReadableVersion } from './access.ts';
 
 /** `id` is the digest of the lines, so it names the same lines in every version. */
 export type ScannedPage = { readonly id?: string; readonly lines: readonly string[] };
@@ -13,7 +13,7 @@ export type ScannedPage = { readonly id?: string; readonly lines: readonly strin
  * @param known - The lines of pages that need no download, by their ids.
  */
 export async function* scanPages(
-  { open, editedPages }: OpenedVersion,
+  { open, editedPages }: ReadableVersion,
   known: ReadonlyMap<string, readonly string[]> = new Map(),
 ): AsyncGenerator<ScannedPage> {
   if (editedPages) return yield* editedPages();

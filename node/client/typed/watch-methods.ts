@@ -1,5 +1,5 @@
 /** The `watch` functions of a typed client. Each repeats the ordinary read that it belongs to. */
-import { taking } from '../../definition/checks.ts';
+import { demand, taking } from '../../definition/checks.ts';
 import type { DataDeclaration, RowId } from '../../definition/types.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
 import type { TableAccess } from './access.ts';
@@ -13,8 +13,8 @@ export function queryWatchers(live: WatchRead, key: string, rows: DataDeclaratio
   const watch = (query: unknown, options?: LiveOptions) => {
     // A copy, because the caller may change its object before the next run.
     const message = JSON.parse(checkedValue({ query }, key, null));
-    const read = async (at: TableAccess) =>
-      (await askProgram(at, { key, message }, {}, rows)).value;
+    const read = async (access: TableAccess) =>
+      (await askProgram(access, { key, message }, {}, rows)).value;
     return live(read, options, { seesTime: true });
   };
   return { watch: taking(2, 'watch', watch) };
@@ -22,21 +22,22 @@ export function queryWatchers(live: WatchRead, key: string, rows: DataDeclaratio
 
 export function counterWatchers(live: WatchRead, name: string): object {
   const watch = (id: string, options?: LiveOptions) =>
-    live(async (at) => (await counterOf(at, name).get(id)).value, options);
+    live(async (access) => (await counterOf(access, name).get(id)).value, options);
   return { watch: taking(2, 'watch', watch) };
 }
 
 export function collectionWatchers(live: WatchRead, name: string, data: DataDeclaration): object {
   const watch = (given: RowId, options?: LiveOptions) => {
     const id = structuredClone(given);
-    return live(async (at) => (await collectionOf(at, name, data).get(id)).value, options);
+    return live(async (access) => (await collectionOf(access, name, data).get(id)).value, options);
   };
   const watchList = (by: string | WatchedList, options?: WatchedList) => {
     const isIndex = typeof by === 'string';
     const { maxAgeMs, signal, ...given } = listOptions(by, options);
+    demand(given.at === undefined, 'a watcher follows the latest version, so it takes no "at"');
     const bounds = structuredClone(given);
-    const read = async (at: TableAccess) => {
-      const { list } = collectionOf(at, name, data);
+    const read = async (access: TableAccess) => {
+      const { list } = collectionOf(access, name, data);
       const { rows, next } = await (isIndex ? list(by, bounds) : list(bounds));
       return { rows, next };
     };

@@ -5,9 +5,11 @@ import { afterAll, expect, test } from 'vitest';
 import { installProgram } from '../../../node/client/deploy/install.ts';
 import { openTable, openTables } from '../../../node/client/index.ts';
 import { openSession } from '../../../node/client/tables/tables.ts';
+import { openEarlier } from '../../../node/client/typed/open-version.ts';
+import { readRows } from '../../../node/client/typed/reads.ts';
 import { startNetwork } from '../../../node/embedded/embedded.ts';
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
-import items from '../../support/definition/items.ts';
+import items, { hourMs } from '../../support/definition/items.ts';
 import {
   act,
   buildDefinition,
@@ -147,4 +149,57 @@ test('a definition and a table without its separator do not go together', async 
   await tables.create('plain', { tableFormat: 2 });
   await expect(tables.configure('plain', { program })).rejects.toMatchObject(noSeparator);
   await expect(open('plain')).rejects.toMatchObject({ code: 'TABLE_NO_DEFINITION' });
+});
+
+test('a node cannot choose the version of a time, and a deployment ends earlier reads', async () => {
+  await tables.create('past', { program });
+  const table = await open('past');
+  const valueAt = async (at: number | Date) => {
+    const { value, version } = await table.$rows.counters.get('all', { at });
+    expect(value ?? 0).toBe(version);
+    return version;
+  };
+  for (let count = 0; count < 5; count++) await table.count(1);
+  // A transition that fails leaves a record, but makes no version.
+  await tables.apply('past', { each: 'invalid' }).catch(() => undefined);
+  await table.count(1);
+  const made = (await tables.log('past')).data.filter(({ after }) => after !== null).reverse();
+  expect([made.length, (await tables.status('past')).transitions]).toEqual([6, 7]);
+  for (const [before, { timeMs }] of made.entries()) {
+    expect(await valueAt(new Date(timeMs - 1))).toBe(before);
+    expect(await valueAt(new Date(timeMs))).toBe(before + 1);
+    const page = await table.page({ index: 'all' }, { at: before + 1 });
+    expect(page).toMatchObject({ version: before + 1, timeMs });
+  }
+  expect([await valueAt(0), await valueAt(new Date())]).toEqual([0, 6]);
+  expect((await table.$rows.counters.get('all')).version).toBe(6);
+  const code = 'TABLE_VERSION_UNKNOWN';
+  for (const at of [7, new Date(0), new Date(Date.now() + hourMs)])
+    await expect(valueAt(at)).rejects.toMatchObject({ code });
+
+  const honest = await openSession({ node });
+  const address = tables.address('past');
+  const readWith = async (lies: Partial<typeof honest.ask>) => {
+    const session = { ...honest, ask: { ...honest.ask, ...lies } };
+    const opened = await openEarlier(session, address, new Date(made[2]!.timeMs), undefined);
+    return readRows(opened, ['counters:all']).then(([value]) => value);
+  };
+  const deny = () => honest.ask.receipt(address, 1_000);
+  const answers = [];
+  for (let hidden = 0; hidden < 7; hidden++) {
+    const receipt = (_: Uint8Array, number: number) =>
+      number === hidden ? deny() : honest.ask.receipt(address, number);
+    answers.push(await readWith({ receipt }).catch((error) => error.code));
+  }
+  expect(new Set(answers)).toEqual(new Set([3, code]));
+  const receipt = (_: Uint8Array, number: number) => honest.ask.receipt(address, number ^ 1);
+  await expect(readWith({ receipt })).rejects.toThrow('another transition');
+  await expect(readWith({ witness: deny })).rejects.toMatchObject({
+    code,
+    message: expect.stringContaining('mirror'),
+  });
+
+  await tables.configure('past', { program: await buildDefinition('lines.ts'), unchecked: true });
+  await expect(valueAt(5)).rejects.toMatchObject({ code: 'TABLE_READ_BEFORE_DEPLOY' });
+  expect(await tables.getAt('past', 'counters:all', 5)).toMatchObject({ value: 5 });
 });
