@@ -42,6 +42,7 @@ import {
 } from './schema.ts';
 import { StoredReplica } from './stored-replica.ts';
 import { StoredTries } from './stored-tries.ts';
+import { MirrorViews } from './views.ts';
 
 /** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
 const headPauseMs = 3_600_000;
@@ -72,6 +73,8 @@ export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
   readonly onProgress?: ((progress: MirrorProgress) => void) | undefined;
   /** Called if `once` ends while another connection keeps rows out of the SQLite file. */
   readonly onUnflushed?: (() => void) | undefined;
+  /** Called if the view of a collection cannot be updated, or can mislead. */
+  readonly onViewWarning?: ((text: string) => void) | undefined;
   /** Called before the database is opened again. */
   readonly onOutage?: ((error: TableError, pauseMs: number) => void) | undefined;
   /** Waits between two tries. Default: a timer. */
@@ -180,11 +183,10 @@ async function follow(
     if (since !== undefined && memory.first > since) options.onLaterStart?.(memory.first);
   }
   let savedMs = -Infinity;
-  const onCurrent = async ({
-    head: { version, isDeleted },
-    timeMs,
-    proof,
-  }: FeedHead): Promise<void> => {
+  const views = new MirrorViews({ session, table, database, prefix, warn: options.onViewWarning });
+  const onCurrent = async ({ head: current, timeMs, proof }: FeedHead): Promise<void> => {
+    const { version, isDeleted } = current;
+    await views.follow(current, timeMs);
     if (!isDeleted && timeMs >= savedMs + headPauseMs) {
       const row = [version, new Date(timeMs).toISOString(), proof];
       await database.query(

@@ -1,6 +1,6 @@
 /** The outline that the program of a definition carries, which a client reads without running the program. */
 import { unlessThrown } from '../../protocol/errors.ts';
-import { isRecord } from '../definition/checks.ts';
+import { isRecord } from '../../protocol/json.ts';
 import type { DefinitionOutline } from '../definition/outline.ts';
 import { sectionText } from './output.ts';
 

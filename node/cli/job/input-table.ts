@@ -3,6 +3,7 @@ import type { EngineContext } from '../../client/jobs/engine.ts';
 import { namedTable, openSession } from '../../client/tables/tables.ts';
 import { ownKeys } from '../account/keys.ts';
 import { askNode } from '../connection/connect.ts';
+import { sandboxFor } from '../connection/sandbox.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { tableOfWord } from '../table/open.ts';
@@ -22,7 +23,13 @@ export async function openTable(
     const trust = (await readTrust(values.trust ?? null, context)) ?? undefined;
     const { table, isOwn } = await tableOfWord(name, genesis);
     const keys = isOwn ? await ownKeys(genesis, values.keyFile, context) : undefined;
-    const session = await openSession({ node, keys, trust, signal });
+    const session = await openSession({
+      node,
+      keys,
+      trust,
+      signal,
+      executor: () => sandboxFor(context),
+    });
     return { session, address: namedTable(session, table) };
   });
 }

@@ -5,7 +5,7 @@ import type { EngineWork } from '../../client/jobs/arrangement.ts';
 import type { EngineContext } from '../../client/jobs/engine.ts';
 import type { Emit } from '../../client/jobs/events.ts';
 import { checkPlan, runPipeline } from '../../client/jobs/pipeline.ts';
-import type { JobPlan } from '../../client/jobs/plan.ts';
+import { type JobPlan, withTableTerms } from '../../client/jobs/plan.ts';
 import { StageError } from '../../client/jobs/stage-error.ts';
 import { openHost } from '../../job-host/host.ts';
 import { defaultFee } from '../../program/fuel.ts';
@@ -53,7 +53,7 @@ export async function runJobCommand(
     // Sandboxes read the cache, but only this process may fill it.
     cacheRewritten(work.program.bytes);
     const seats = client === null ? faults.nodes : await seatsOf(client, context);
-    const plan = planOf(work, values, seats, context);
+    const plan = withTableTerms(planOf(work, values, seats, context), engine);
     await checkTargets(plan, values, context);
     await checkPlan(plan, engine);
     const startedAt = Date.now();

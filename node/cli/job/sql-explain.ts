@@ -10,6 +10,7 @@ import { estimateQuery, type QueryEstimate } from '../../client/engines/sql/esti
 import { localTables } from '../../client/engines/sql/local.ts';
 import { openQuery } from '../../client/engines/sql/open-query.ts';
 import { comparedDialects } from '../../client/engines/sql/trial-runs.ts';
+import { type JobPlan, withTableTerms } from '../../client/jobs/plan.ts';
 import { privateJob, singleJob, stagedPlan } from '../../engines/sql/choose-run.ts';
 import { tooLargeForOneJob } from '../../engines/sql/job.ts';
 import { defaultFee, formatFuel, priceOf } from '../../program/fuel.ts';
@@ -24,11 +25,16 @@ export async function explainQuery(
   context: Context,
 ): Promise<void> {
   const { output } = context;
+  const opened = await openQuery(request, engine);
+  const adversary = adversaryWord(values.adversary, values.nodes ?? defaultSeatCount, context);
+  const terms = withTableTerms(
+    { ...parseTier(values.loss), adversary, ...opened.tableWork },
+    engine,
+  );
   const obstacle =
     values.since === undefined
-      ? obstacleToStages({ ...values, ...parseTier(values.loss) }, engine.option)
+      ? obstacleToStages({ ...values, ...terms }, engine.option)
       : '--since';
-  const opened = await openQuery(request, engine);
   const session = await localSession(engine, context);
   const query = { ...opened, tables: await localTables(opened, session) };
   const single = values.since === undefined ? await privateJob(query) : null;
@@ -45,7 +51,7 @@ export async function explainQuery(
     run.kind === 'job'
       ? [run.onlyItem ? 1 : run.input.items]
       : query.tables.map(({ items }) => Math.max(items, 1));
-  const cost = estimate && costOf(estimate, run.kind === 'stages', values, context);
+  const cost = estimate && costOf(estimate, run.kind === 'stages', values, terms);
   const lines = [
     ...run.reading.split('\n').map((line, at) => `${line}; ${itemsText(counts[at]!)}`),
     ...(run.kind === 'job' ? run.plan.explanation : stageLines(estimate?.stages ?? [])),
@@ -70,14 +76,17 @@ function costOf(
   estimate: QueryEstimate,
   isStaged: boolean,
   values: SqlValues,
-  context: Context,
+  {
+    tier,
+    lossExponent,
+    adversary,
+  }: Pick<JobPlan, 'lossExponent' | 'adversary'> & ReturnType<typeof parseTier>,
 ): QueryCost {
   const { nodes: seats = defaultSeatCount, spare = 0 } = values;
-  const { tier, lossExponent } = parseTier(values.loss);
   const terms = {
     tier,
     lossExponent: lossExponent + (isStaged ? segmentLossDigits : 0),
-    adversary: adversaryWord(values.adversary, seats, context),
+    adversary,
   };
   const { perLane } = planOf({ ...terms, spare, subtasks: 1 }, seats, 0);
   let fuel = 0n;

@@ -94,7 +94,7 @@ export async function describeTable(
   const { output } = context;
   // Its rows are not written back to a table, so they need no warnings about that.
   const print = await resultPrinter('DESCRIBE', { ...values, table: [] }, context);
-  const opened = await openQuery(request, engine);
+  const opened = await openQuery({ ...request, listsCollections: true }, engine);
   if (values.head !== undefined) {
     if (
       !/^select \* from ('[^']*'|"[^"]*"|\w+\(.*\)|\S*[^\s;]|;)[\s;]*$/is.test(request.query) ||

@@ -19,7 +19,7 @@ import type { JobNetworks } from './job-options.ts';
 import { jobPrinter } from './print-events.ts';
 import type { SqlValues } from './sql-local.ts';
 import { presenter } from './sql-output.ts';
-import { sourcesOf, targetsOf } from './sql-sources.ts';
+import { hasFiles, sourcesOf, targetsOf } from './sql-sources.ts';
 
 type GivenValues = SqlValues & {
   readonly file: boolean;
@@ -102,6 +102,7 @@ function requestOf(values: SqlValues, context: Context): QueryRequest {
     since: values.since,
     data: values.data,
     networkTables: values.table.filter((text) => !isPair(text)),
+    hasFiles: (name) => hasFiles(name, ofFiles.table, context),
     filesOf: (tables) => sourcesOf(tables, ofFiles, context),
   };
 }

@@ -1,5 +1,6 @@
 /** Finds the files of the tables that the command `sql` reads. */
 
+import { existsSync } from 'node:fs';
 import type { SqlSource } from '../../engines/sql/job.ts';
 import { isSameTable } from '../../engines/sql/table.ts';
 import { findTable, isS3Name } from '../../job-host/find-table.ts';
@@ -42,6 +43,14 @@ export async function sourcesOf(
     sources.push({ name, files });
   }
   return sources;
+}
+
+/** @param pairs - The values of `--table NAME=PATH`. */
+export function hasFiles(name: string, pairs: readonly string[], context: Context): boolean {
+  return (
+    pairs.some((pair) => isSameTable(tableAndPath(pair)[0], name)) ||
+    existsSync(pathOf(name, context))
+  );
 }
 
 /** The files that the command writes. */

@@ -85,7 +85,7 @@ export function sqlOn(networks: JobNetworks) {
         kind: 'repeated',
         placeholder: 'NAME=PATH',
         describe:
-          'Name a file, folder or pattern as a table; `-` is standard input. For a table on the network, pass TABLE[@VERSION].',
+          'Name a file, folder or pattern as a table; `-` is standard input. For a table on the network, pass TABLE[@VERSION]; the query can then read its collections too.',
       },
       ...readOptions,
       ...options,

@@ -23,6 +23,8 @@ export type JobWork = Pick<
   readonly stores?: DataSetInput['stores'];
   /** The proof of the table versions that `input` reads. It belongs next to the receipt. */
   readonly tables?: Uint8Array | undefined;
+  /** The strongest adversary and loss of those tables. The job gets at least these. */
+  readonly tableTerms?: Pick<JobOptions, 'adversary' | 'lossExponent'> | undefined;
   /** The folder or object store prefix that receives the files of the result. */
   readonly outputs?: string | undefined;
   /** The same work with its input as one item, in case its result depends on the cut. */

@@ -8,6 +8,7 @@ import { type InputData, memoryFile } from '../../program/input.ts';
 import type { EngineWork } from './arrangement.ts';
 import type { Emit } from './events.ts';
 import { openHost } from './page-host.ts';
+import { withTableTerms } from './plan.ts';
 import {
   adversaryOf,
   checkJobCall,
@@ -172,7 +173,10 @@ async function runToEnd(
   const context = { host: openHost({ signal, emit }), signal, emit, option: String };
   const session = await openJobSession(options, request.name ?? work.title, context);
   const adversary = adversaryOf(request.adversary, session.gateway.seats);
-  const plan = { ...work, ...terms, adversary, subtasks: null, isLenient: true };
+  const plan = withTableTerms(
+    { ...work, ...terms, adversary, subtasks: null, isLenient: true },
+    context,
+  );
   const arranged = await work.arrange?.(plan, session);
   const ended =
     arranged?.kind === 'stages'

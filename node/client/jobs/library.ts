@@ -19,7 +19,7 @@ import type { Emit } from './events.ts';
 import { explainRefusal, failureCode } from './explain-failure.ts';
 import { type RunProgress, stepEvents } from './generator.ts';
 import { checkPlan, type PipelineOutcome, runPipeline } from './pipeline.ts';
-import type { JobPlan } from './plan.ts';
+import { type JobPlan, withTableTerms } from './plan.ts';
 import { receiptFiles } from './receipt-file.ts';
 import {
   adversaryOf,
@@ -158,7 +158,7 @@ async function runSteps(
     throw invalidOptions('out: the result does not consist of files', 'Write `result` yourself.');
   const session = await openJobSession(options, options.name ?? work.title, context);
   const adversary = checked(() => adversaryOf(options.adversary, session.gateway.seats));
-  const plan: JobPlan & EngineWork = { ...work, ...settings, adversary };
+  const plan: JobPlan & EngineWork = withTableTerms({ ...work, ...settings, adversary }, context);
   await checkPlan(plan, session);
   const outcome = await runPipeline(plan, session).catch((error: unknown) => {
     const { instead } = explainRefusal(work, error);

@@ -1,5 +1,6 @@
 /** The two arguments of the pipeline: the plan of a job, and the session in which it runs. */
 import type { CryptoSuite } from '../../../protocol/crypto/suite.ts';
+import { isAsStrong } from '../../../protocol/job/job.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Client } from '../http/http.ts';
 import type { EngineContext, JobWork } from './engine.ts';
@@ -19,6 +20,21 @@ export type JobPlan = JobOptions &
     /** For the generators, which fetch no output files and do not explain rejected parameters. */
     readonly isLenient?: boolean;
   };
+
+/** Raises the adversary and the loss of a job to those of the tables that it reads. */
+export function withTableTerms<
+  Plan extends Pick<JobPlan, 'adversary' | 'lossExponent' | 'tier' | 'tableTerms'>,
+>(plan: Plan, { emit }: Pick<EngineContext, 'emit'>): Plan {
+  const { tableTerms: least, tier } = plan;
+  if (least === undefined) return plan;
+  const adversary = isAsStrong(plan.adversary, least.adversary) ? plan.adversary : least.adversary;
+  const lossExponent = Math.max(plan.lossExponent, least.lossExponent);
+  if (adversary === plan.adversary && lossExponent === plan.lossExponent && tier !== 'none')
+    return plan;
+  const text = `the job runs with the adversary ${adversary} and the loss 1e-${lossExponent}, so that it is as well protected as the tables that it reads`;
+  emit({ kind: 'note', text });
+  return { ...plan, adversary, lossExponent, tier: 'exact' };
+}
 
 /** What a receipt is audited with. */
 export type Auditor = { readonly trust: Trust; readonly suite: CryptoSuite };

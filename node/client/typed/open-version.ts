@@ -36,7 +36,7 @@ function noDefinition(name: string): TableError {
  * The scope `read` allows only the route for definitions. That for all blobs is tried next, because the
  * table may have a new program by now.
  */
-async function fetchDefinition(
+export async function fetchDefinition(
   session: TableSession,
   table: Uint8Array,
   name: string,

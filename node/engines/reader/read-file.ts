@@ -30,7 +30,7 @@ import { narrowed } from './narrow.ts';
 import type { ReadOptions } from './options.ts';
 import { pathColumns, withCells } from './path-columns.ts';
 import { decodeText } from './rows.ts';
-import type { FormatContext, RowChunks, SeekableFile } from './source.ts';
+import type { DeclaredFile, FormatContext, RowChunks, SeekableFile } from './source.ts';
 
 /** Parquet and Excel files have their index at the end, so a stream of one is held in memory. */
 const bufferedBytesMax = 384 * 1024 * 1024;
@@ -128,7 +128,7 @@ export function readFile(file: InputFile, layout: ColumnLayout, request: FileReq
 
 /** Yields the rows of a file in any format. Returns the delimiter, or null if it is not delimited text. */
 async function* formatRows(
-  file: InputFile,
+  file: DeclaredFile,
   request: FileRequest,
   source: FormatContext,
   csv: CsvRequest,
@@ -151,6 +151,11 @@ async function* formatRows(
       );
     if (!startsLikeJson(start)) return yield* csvRows(texts, csv);
     csv.columns.mayGrow = true;
+    for (const { name, type } of file.declared ?? []) {
+      const [writer] = source.writersOf([name]);
+      if (type !== undefined) writer!.exported(type);
+    }
+    file.notes?.forEach(source.note);
     yield* jsonRows(texts, source);
     return null;
   }

@@ -1,4 +1,5 @@
 /** The interface between the reader and its file formats. */
+import type { InputFile } from '../../program/input.ts';
 import type { ReportLoss } from './losses.ts';
 import type { ColumnType } from './options.ts';
 
@@ -46,6 +47,12 @@ export type FormatContext = {
   /** Adds a warning about the file. It must not describe a wrong result or a lost value. */
   readonly note: (text: string) => void;
   readonly lose: ReportLoss;
+};
+
+/** JSON that this project has generated. Like an export, it has its columns and their types even without rows. */
+export type DeclaredFile = InputFile & {
+  readonly declared?: readonly { readonly name: string; readonly type: ColumnType | undefined }[];
+  readonly notes?: readonly string[];
 };
 
 /** A file that can be read in any order. */

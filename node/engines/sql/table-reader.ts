@@ -50,6 +50,8 @@ export type UsedColumn = {
 /** A file whose source adds its own warnings about the columns that a query uses. */
 export type FileWithWarnings = InputFile & {
   warningsOf?(column: DecidedColumn, outputType?: ResultTypeName): string[];
+  /** Called for a column that SQLite's CAST may convert, which has only 64 bits. @throws SqlError */
+  checkCast?(column: string): void;
 };
 
 /** Receives an item, the names of the columns so far, and whether the file may still add to them. */
@@ -164,6 +166,9 @@ export function tableReader(
     valueCount: (index) => (options.nulls ? undefined : valueCount(decided()[index]!)),
     check: (uses, rowCount) => {
       const columns = new Map(decided().map((column) => [column.name, column]));
+      if (dialect !== 'duckdb' && /\bas\s+(\w*int\w*|numeric)\s*\)/i.test(query.text))
+        for (const { column, demands } of uses)
+          if (demands.includes('cast')) lastFile?.checkCast?.(column);
       return uses.flatMap(({ column, demands, literals, outputType }) => [
         ...checkColumn(columns.get(column)!, demands, [...literals, ...(options.nulls ?? [])]),
         ...(changedValues && dialect !== 'sqlite' ? changedTypeWarnings(columns.get(column)!) : []),

@@ -15,6 +15,7 @@ import {
   type SideFileEvidence,
   sideFileCheck,
   sideFileEvidence,
+  tableOfCollection,
 } from '../tables/table-input.ts';
 import { namedPaths } from '../text.ts';
 import {
@@ -215,7 +216,8 @@ export function withUse(
   const read = queried?.map(({ name }) => name.toLowerCase());
   // A program other than a query reads one table.
   const isUsed = (at: number): boolean =>
-    read?.includes(side.tables[at]!.name.toLowerCase()) ?? at === 0;
+    (read?.includes(side.tables[at]!.name.toLowerCase()) ?? at === 0) ||
+    (queried ?? []).some(({ name }) => tableOfCollection(name, side.tables) === side.tables[at]);
   const missing = comparisons.flatMap((one) =>
     'code' in one && one.code === 'TABLE_ROWS_NEEDED'
       ? reportFinding(sideFileCheck, cannotTell(one.code, one.reason))

@@ -22,6 +22,7 @@ import { summedFiles } from '../../program/kept-outputs.ts';
 import { hasFiles } from '../../program/output.ts';
 import type { Caution, FileEvidence, ProvedOutcome } from '../evidence.ts';
 import type { VerifyRequest } from '../request.ts';
+import { tableCautions } from '../tables/table-input.ts';
 import { sentence } from '../text.ts';
 import { type EngineFields, jobDescribers, noEngineFields, stagedEvidence } from './describers.ts';
 import { countCautions } from './input-cautions.ts';
@@ -87,7 +88,7 @@ async function jobEvidence(
   const warnings = (): readonly Caution[] => [
     ...overlapWarnings(bytes, audit),
     ...(described.warnings ?? []),
-    ...side.cautions,
+    ...tableCautions(side, audit.assurance),
     ...cautions,
   ];
   return {

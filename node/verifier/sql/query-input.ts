@@ -30,7 +30,7 @@ import type { InputComparison, InputCopies } from '../jobs/job-copies.ts';
 import { findSaved, type SavedCopy } from '../jobs/saved-result.ts';
 import type { SavedResult } from '../request.ts';
 import { rowsFile } from '../tables/input.ts';
-import type { NetworkTable } from '../tables/table-input.ts';
+import { type NetworkTable, tableOfCollection } from '../tables/table-input.ts';
 import { namedPaths } from '../text.ts';
 import { checkMatches, type MatchedCopy, type TableChecks } from './table-checks.ts';
 
@@ -60,6 +60,8 @@ export function namedCopy(
   const table = tables.find((one) => one.name.toLowerCase() === name.toLowerCase());
   if (table !== undefined)
     return { files: [rowsFile(table)], label: table.label, exported: table.exported };
+  const collection = tableOfCollection(name, tables)?.collections.get(name);
+  if (collection !== undefined) return { files: [collection.file], label: collection.label };
   const named = { files: ownFiles(name, queried, files), label: null };
   return named.files.length > 0 ? named : (results.get(name) ?? named);
 }

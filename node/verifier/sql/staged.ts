@@ -12,7 +12,12 @@ import { type FileEvidence, notCompared, reportFinding } from '../evidence.ts';
 import { canCompareInput, hasExport, sideFileNeeded, withUse } from '../jobs/job-copies.ts';
 import { type CommonJobFields, jobParts, provedTables } from '../jobs/job-fields.ts';
 import type { Reexecution, VerifyRequest } from '../request.ts';
-import { noSideFile, type SideFileEvidence, sideFileEvidence } from '../tables/table-input.ts';
+import {
+  noSideFile,
+  type SideFileEvidence,
+  sideFileEvidence,
+  tableCautions,
+} from '../tables/table-input.ts';
 import { commandCaution, queryCautions } from './cautions.ts';
 import type { JoinedTable, QueryFields } from './query.ts';
 import { spellingFindings } from './spellings.ts';
@@ -104,7 +109,7 @@ export async function stagedEvidence(
       facts: rerun ? [{ name: 'run again', text: rerun.because }] : [],
       warnings: [
         ...queryCautions(sql, query.tables),
-        ...side.cautions,
+        ...tableCautions(side, audit.assurance),
         ...query.warnings.map(commandCaution),
         ...compared.cautions,
       ],

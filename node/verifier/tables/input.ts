@@ -6,6 +6,7 @@
  *
  * - `rows-file.ts` reads JSON (`json-file.ts`) or any format of the reader (`tabular-file.ts`).
  * - `batch.ts` validates rows and messages as the seats will.
+ * - `collections.ts` and `collection-input.ts` make each collection of a definition an input of its own.
  * - `pages.ts` reads the pages of a version in order. `trie-input.ts` divides a version into pages, and
  *   `legacy/paged-input.ts` does that for table format 1.
  *
@@ -15,6 +16,7 @@
 import { type Codec, codec, tryDecode } from '../../../protocol/codec/codec.ts';
 import {
   bytesUpTo,
+  extended,
   list,
   type ShapeOf,
   struct,
@@ -23,6 +25,7 @@ import {
 } from '../../../protocol/codec/schema.ts';
 import { textEnd } from '../../../protocol/json.ts';
 import { listBlobBytesMax } from '../../../protocol/merkle/blob.ts';
+import { parameterBytesMax, programBytesMax } from '../../../protocol/params.ts';
 import { frontVersion } from '../../../protocol/receipt/magic.ts';
 import {
   isAboutRow,
@@ -124,23 +127,39 @@ const magic = 'anwansi-table-input';
 /** Maximum number of tables in one query. */
 export const inputTableCountMax = 8;
 
+/** In version 4 of the file, for a table whose collections a query reads. */
+const collectionFields = {
+  /** The installed program, whose outline describes the collections. */
+  program: bytesUpTo(programBytesMax),
+  /** What a program without an outline replies to `$describe`. Nothing proves it. */
+  described: bytesUpTo(parameterBytesMax * 8),
+  /** The names in the query that are collections of this table. */
+  names: list(text(512), 1_000, 1),
+};
+export type SavedCollections = {
+  readonly [Name in keyof typeof collectionFields]: ShapeOf<(typeof collectionFields)[Name]>;
+};
+
 const savedShape = struct({
   magic: text(magic.length),
-  version: uint(3, 1),
+  version: uint(4, 1),
   /**
    * For each table: its page list, and the receipt of a transition from that version. For the latest
    * version, it is a state proof of the head, or in version 1 of the file the proof of a row. In table
    * format 2, which needs version 3 of the file, the list is the outline as a witness.
    */
   tables: list(
-    struct({ proof: bytesUpTo(tableProofCodec.bytesMax), list: bytesUpTo(listBlobBytesMax) }),
+    extended(
+      { proof: bytesUpTo(tableProofCodec.bytesMax), list: bytesUpTo(listBlobBytesMax) },
+      collectionFields,
+    ),
     inputTableCountMax,
     1,
   ),
 });
 const savedCodec: Codec<ShapeOf<typeof savedShape>> = codec(
   'table input',
-  inputTableCountMax * (tableProofCodec.bytesMax + listBlobBytesMax + 64),
+  inputTableCountMax * (tableProofCodec.bytesMax + listBlobBytesMax + 2 * programBytesMax),
   savedShape,
 );
 
@@ -149,19 +168,27 @@ const savedCodec: Codec<ShapeOf<typeof savedShape>> = codec(
  * the job.
  */
 export function saveVersions(
-  versions: readonly (VersionLayout & { readonly proof: Uint8Array })[],
+  versions: readonly (VersionLayout & {
+    readonly proof: Uint8Array;
+    readonly read?: SavedCollections | undefined;
+  })[],
 ): Uint8Array {
-  const tables = versions.map(({ proof, pages, layout }) => {
+  const tables = versions.map(({ proof, pages, layout, read }) => {
     const { state, about } = tableProofCodec.decode(proof);
     return {
       proof: isAboutRow(about) ? state : proof,
       list: inputFormats[layout.format].encodeList({ pages, layout }),
+      ...read,
     };
   });
   // Earlier releases can read a file that has only receipts.
   const pagedVersion = tables.every(({ proof }) => isTableProof(proof)) ? 1 : 2;
   const version = versions.some(({ layout }) => layout.format === 2) ? 3 : pagedVersion;
-  return savedCodec.encode({ magic, version, tables });
+  return savedCodec.encode({
+    magic,
+    version: versions.some(({ read }) => read) ? 4 : version,
+    tables,
+  });
 }
 
 /** Null unless the list of a side file matches the root. */
@@ -195,7 +222,7 @@ export function isSideFile(bytes: Uint8Array): boolean {
  * @throws TableError TABLE_INPUT_FOREIGN
  */
 export function readSavedVersions(bytes: Uint8Array): ShapeOf<typeof savedShape>['tables'] | null {
-  if (![1, 2, 3].includes(frontVersion(bytes, magic)!))
+  if (![1, 2, 3, 4].includes(frontVersion(bytes, magic)!))
     throw new TableError('TABLE_INPUT_FOREIGN', 'this file was not saved by --table');
   return tryDecode(savedCodec, bytes)?.tables ?? null;
 }

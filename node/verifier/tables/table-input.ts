@@ -1,6 +1,11 @@
 /** Reads the side file RECEIPT.table, which proves the versions of the tables that a job read. */
 
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
+import { unlessThrown } from '../../../protocol/errors.ts';
+import { assumedAdversary } from '../../../protocol/job/job.ts';
+import { blobCid } from '../../../protocol/merkle/blob.ts';
+import { compare, ratio, zero } from '../../../protocol/ratio.ts';
+import type { Assurance } from '../../../protocol/receipt/job/assurance.ts';
 import { auditStateProof } from '../../../protocol/receipt/state/audit.ts';
 import {
   auditTableProof,
@@ -12,9 +17,12 @@ import {
 } from '../../../protocol/receipt/table/audit.ts';
 import { isTableProof } from '../../../protocol/receipt/table/proof.ts';
 import { type CheckOutcome, cannotTell, fails, holds } from '../../../protocol/receipt/verdict.ts';
+import { votesNeeded } from '../../../protocol/sampling/plan.ts';
 import { oneLine } from '../../base/text.ts';
 import { tablesLike } from '../../engines/sql/match-files.ts';
+import { isSameTable } from '../../engines/sql/table.ts';
 import type { InputFile } from '../../program/input.ts';
+import { carriedOutline } from '../../program/outline-section.ts';
 import {
   type ErrorBound,
   type ReportFinding,
@@ -23,11 +31,14 @@ import {
 } from '../evidence.ts';
 import type { VerifyRequest } from '../request.ts';
 import { stateParts } from '../state.ts';
+import { collectionFile } from './collection-input.ts';
+import { type Collection, collectionsNamed, collectionsOf } from './collections.ts';
 import { TableError } from './error.ts';
 import {
   type InputVersion,
   linesOfRows,
   readSavedVersions,
+  type SavedCollections,
   type SavedVersion,
   savedLayout,
   versionOfLines,
@@ -46,6 +57,8 @@ export type NetworkTable = SavedVersion &
     readonly label: string;
     /** The reader's file with its rows. */
     readonly exported?: InputFile | undefined;
+    /** The collections that the query reads, by their names in the query. */
+    readonly collections: ReadonlyMap<string, { readonly file: InputFile; readonly label: string }>;
   };
 
 export type SideFileEvidence = {
@@ -81,7 +94,9 @@ export async function sideFileEvidence(
   const owners: string[] = [];
   const parts: SignedPiece[] = [];
   const bounds: ErrorBound[] = [];
-  for (const { proof, list } of saved) {
+  const cautions: string[] = [];
+  const read: ReadCollections[] = [];
+  for (const { proof, list, ...rest } of saved) {
     const { proved, code, findings, state } = auditVersion(proof, request);
     if (proved === null) {
       const { status, because } = findings.find((finding) => finding.code === code)!;
@@ -92,12 +107,21 @@ export async function sideFileEvidence(
         value: null,
       });
     }
-    const { name, owner, version, root } = entryOf(proved);
+    const { name, owner, version, root, program } = entryOf(proved);
     const layout = savedLayout(root, list);
     if (layout === null)
       return refused(
         fails('TABLE_PROOF_MALFORMED', "the list of pages does not match the table's root hash"),
       );
+    const found = rest.names
+      ? readCollections(rest as SavedCollections, name, program)
+      : noCollections;
+    if (found === null)
+      return refused(
+        fails('TABLE_PROOF_MALFORMED', "the collections are not those of the table's program"),
+      );
+    read.push(found);
+    if (!found.isProved) cautions.push(unprovedCaution(name, found));
     versions.push({ table: proved.table, name, version, root, ...layout });
     owners.push(hex(owner));
     const table = `the table ${oneLine(JSON.stringify(name))}`;
@@ -110,20 +134,89 @@ export async function sideFileEvidence(
     const terms = tableTerms(proved, state!.proof!.final.version!, table);
     bounds.push({ kind: 'state', terms });
   }
-  const cautions: string[] = [];
   const exported = await readExports(versions, request, (text) => cautions.push(text));
   if (exported.value === null) return refused(exported);
-  const tables = versions.map((version, at) => ({
-    ...version,
-    label: `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`,
-    exported: exported.value!.get(version)?.file,
-    page: exported.value!.get(version)?.page ?? fetchedPages(version, request),
-  }));
+  const tables = versions.map((version, at) => {
+    const { file, page = fetchedPages(version, request) } = exported.value!.get(version) ?? {};
+    const label = `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`;
+    const table = { ...version, label, exported: file, page };
+    return { ...table, collections: collectionCopies(table, read[at]!) };
+  });
   for (const version of versions.filter((one) => !exported.value!.get(one)?.isConfirmed))
     cautions.push(
       `The submitter chose ${versionText(version)}, and no export of that name confirms it. Check its owner and version.`,
     );
   return { findings: [], tables, parts, bounds, cautions };
+}
+
+type ReadCollections = {
+  readonly byName: ReadonlyMap<string, Collection>;
+  /** Whether the program carries its outline. */
+  readonly isProved: boolean;
+};
+
+const noCollections: ReadCollections = { byName: new Map(), isProved: true };
+
+/** Null unless the program is the installed one, and each name means one of its collections. */
+function readCollections(
+  { program, described, names }: SavedCollections,
+  table: string,
+  installed: Uint8Array | null,
+): ReadCollections | null {
+  if (installed === null || !sameBytes(blobCid(program), installed)) return null;
+  const carried = carriedOutline(program);
+  const claimed = unlessThrown(SyntaxError, () => JSON.parse(new TextDecoder().decode(described)));
+  // Claimed shapes could hide fields and invent defaults.
+  const all = collectionsOf(carried ?? { ...claimed, shapes: undefined });
+  const found = names.map((name) => collectionsNamed(name, table, all));
+  if (found.some(({ length }) => length !== 1)) return null;
+  return {
+    byName: new Map(names.map((name, at) => [name, found[at]![0]!])),
+    isProved: carried !== null,
+  };
+}
+
+function collectionCopies(
+  table: InputVersion & Pick<NetworkTable, 'label'>,
+  { byName, isProved }: ReadCollections,
+): NetworkTable['collections'] {
+  const copyOf = (one: Collection) => ({
+    file: collectionFile(table, one, isProved),
+    label: `the collection ${one.name} in ${table.label}`,
+  });
+  return new Map([...byName].map(([name, one]) => [name, copyOf(one)]));
+}
+
+/** The table whose collection a query reads under a name. A table of that name comes first. */
+export function tableOfCollection(
+  name: string,
+  tables: readonly NetworkTable[],
+): NetworkTable | undefined {
+  if (tables.some((one) => isSameTable(one.name, name))) return undefined;
+  return tables.find(({ collections }) => collections.has(name));
+}
+
+function unprovedCaution(table: string, { byName }: ReadCollections): string {
+  const ids = [...byName.values()].map(
+    (one) => `${one.name} (${one.ids.map(({ type }) => type).join(', ')})`,
+  );
+  return `The program of the table ${oneLine(JSON.stringify(table))} carries no outline, so the submitter stated its migrations and the types of these ids: ${ids.join(', ')}. Compare them with its definition.`;
+}
+
+/** The cautions about a side file. They include each table that is better protected than the job that read it. */
+export function tableCautions(side: SideFileEvidence, job: Assurance | null): readonly string[] {
+  const weaker = side.bounds.flatMap((bound, at) => {
+    if (job === null || bound.kind !== 'state') return [];
+    const { adversary, lossExponent } = bound.terms;
+    const isAsStrong =
+      job.tier !== 'none' &&
+      job.adversarial + 1 >= votesNeeded(job.seats, assumedAdversary(adversary)) &&
+      compare(job.bound ?? zero, ratio(1n, 10n ** BigInt(lossExponent))) <= 0;
+    return isAsStrong
+      ? []
+      : `The job is less protected than ${versionText(side.tables[at]!)}, which has the adversary ${adversary} and the loss 1e-${lossExponent}. Ask the submitter to run it again with those options.`;
+  });
+  return [...side.cautions, ...weaker];
 }
 
 /** Audits a table proof, or a bare state proof of a head. The latter proves no row. */

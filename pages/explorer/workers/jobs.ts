@@ -80,7 +80,10 @@ async function run({ work, name, seed }: RunTask, access: NodeAccess): Promise<v
   };
   const events =
     'query' in work
-      ? queryEvents({ ...sqlRequest(work), name }, options, { networkTables: selectedTables(work) })
+      ? queryEvents({ ...sqlRequest(work), name }, options, {
+          networkTables: selectedTables(work),
+          skipsUnusedTables: true,
+        })
       : runJob(
           {
             ...work,
@@ -128,12 +131,8 @@ async function guess(
   return fold.kind === 'rendered' ? fold.result : null;
 }
 
-/** The addresses of the selected tables that the query reads. */
-function selectedTables({ query, tables }: PageQuery): readonly string[] {
-  const { tables: names } = parseQuery(query);
-  return tables
-    .filter(({ name, isSelected }) => isSelected && names.some((one) => isSameTable(one, name)))
-    .map(({ address }) => address);
+function selectedTables({ tables }: PageQuery): readonly string[] {
+  return tables.filter(({ isSelected }) => isSelected).map(({ address }) => address);
 }
 
 /** Maps each table to the files that match its name or pattern, or to the one file named `TABLE.*`. */
@@ -144,9 +143,9 @@ function sqlRequest({ query, files, tables: offered }: PageQuery): SqlRequest {
   const tables = names.map((table) => {
     const onNetwork = offered.filter(({ name }) => isSameTable(name, table));
     if (onNetwork.some(({ isSelected }) => isSelected)) return [table, []] as const;
-    // A file left over from an earlier query must not stand in for a table of the network.
-    if (names.length === 1 && files.length === 1 && onNetwork.length === 0)
-      return [table, files] as const;
+    // A file left over from an earlier query must not stand in for a table of the network, or for its collection.
+    const mayBeOnNetwork = onNetwork.length > 0 || offered.some(({ isSelected }) => isSelected);
+    if (names.length === 1 && files.length === 1 && !mayBeOnNetwork) return [table, files] as const;
     const named = filesNamed(table, all);
     const own = named.length > 0 ? named : filesNamed(`${table}.*`, all);
     if (own.length === 0 && onNetwork.length > 0)

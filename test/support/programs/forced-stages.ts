@@ -14,7 +14,8 @@ export async function sqlInStages(
 ): Promise<VerifiedResult & SqlResult> {
   const verified = await runVerified(options, ['tables'], (context) => {
     const filesOf = (names: readonly string[]) => sourcesOf(names, options.tables, context);
-    return queryWork({ query, reading: {}, data: [], networkTables: [], filesOf, shrink }, context);
+    const sources = { data: [], networkTables: [], hasFiles: () => true, filesOf };
+    return queryWork({ query, reading: {}, ...sources, shrink }, context);
   });
   return { ...verified, ...readSqlResult(verified.result) };
 }

@@ -25,12 +25,13 @@ import { invalidOptions, JobError } from '../../../program/job-error.ts';
 import { isPythonProgram, refuseTableProgram } from '../../../program/kind.ts';
 import { programOutput, takesFiles } from '../../../program/output.ts';
 import type { Program } from '../../../program/program.ts';
-import { pageFiles } from '../../../verifier/tables/input.ts';
+import { TableError } from '../../../verifier/tables/error.ts';
+import { hasNoRows, pageFiles, versionText } from '../../../verifier/tables/input.ts';
 import type { EngineContext, JobWork } from '../../jobs/engine.ts';
 import { type InputRequest, openInput } from '../../jobs/job-input.ts';
 import { type OutputRequest, withOutputs } from '../../jobs/outputs.ts';
 import { earlierReceipts } from '../../jobs/receipt-file.ts';
-import { openInputTables } from '../../jobs/table-input.ts';
+import { openInputTables, type TableWork, tableWork } from '../../jobs/table-input.ts';
 
 export type ProgramRequest = InputRequest &
   OutputRequest & {
@@ -118,12 +119,14 @@ async function pagesOf(
   table: string,
   { name, bytes }: Program,
   context: EngineContext,
-): Promise<Pick<JobWork, 'input' | 'tables'>> {
+): Promise<Pick<JobWork, 'input'> & TableWork> {
   if (isTableForm(programForm(bytes)))
     throw invalidOptions(
       `${name} reads columns, but a table provides [key,value] lines`,
       'Use anwansi sql, or a program that reads lines.',
     );
-  const { versions, proof } = await openInputTables([table], context);
-  return { input: filesInput(pageFiles(versions[0]!)), tables: proof };
+  const version = (await openInputTables([table], context))[0]!;
+  if (hasNoRows(version))
+    throw new TableError('INPUT_EMPTY', `${versionText(version)} has no rows`);
+  return { input: filesInput(pageFiles(version)), ...tableWork([version]) };
 }

@@ -19,6 +19,7 @@ import {
 } from '../../jobs/generator.ts';
 import { checkJobCall } from '../../jobs/session.ts';
 import type { QueryPreference } from './arrange.ts';
+import type { NetworkRequest } from './network-sources.ts';
 
 /** The query, input and settings for {@link runSql}. */
 export type SqlRequest = JobSettings &
@@ -65,7 +66,7 @@ export function runSql(
 export async function* queryEvents(
   request: SqlRequest,
   options: RunOptions,
-  preference: QueryPreference & { readonly networkTables?: readonly string[] } = {},
+  preference: QueryPreference & Partial<NetworkRequest> = {},
 ): AsyncGenerator<SqlEvent, void, undefined> {
   // Loaded on demand: most users of this package never parse a query.
   const [{ queryWork }, { readSqlResult }, { contextOf }] = await Promise.all([
@@ -104,6 +105,7 @@ export async function* queryEvents(
       dialect,
       params,
       sqlVersion,
+      hasFiles: (name) => Object.hasOwn(tables, name) && [tables[name]].flat().length > 0,
       filesOf,
       data: [],
     },

@@ -9,6 +9,7 @@ import {
 import { formatResult, type ResultFormat } from '../../../engines/sql/format.ts';
 import { readSqlResult, type SqlResult, type SqlValue } from '../../../engines/sql/result.ts';
 import type { QueryChoices } from '../../../engines/sql/settings.ts';
+import { isSameTable } from '../../../engines/sql/table.ts';
 import { invalidOptions, JobError } from '../../../program/job-error.ts';
 import { type CallOptions, listOf, runVerified, type VerifiedResult } from '../../jobs/library.ts';
 import type { JobFile } from '../../jobs/open-files.ts';
@@ -22,7 +23,7 @@ export type QueryOptions = CallOptions &
     readonly tables?: Readonly<Record<string, JobFile | readonly JobFile[]>> | undefined;
     /** In Node: data sets, each as the table of its name. */
     readonly data?: string | readonly string[] | undefined;
-    /** Tables of the network, each as `TABLE` or `TABLE@VERSION`. */
+    /** Tables of the network, each as `TABLE` or `TABLE@VERSION`. The query can also read their collections. */
     readonly table?: string | readonly string[] | undefined;
     /** In a web page: the bytes that `sqlEngine()` returned in Node. */
     readonly engine?: Uint8Array | undefined;
@@ -30,7 +31,7 @@ export type QueryOptions = CallOptions &
 
 /**
  * One row of a query result, keyed by column name.
- * Integers are numbers; only those beyond 2^53 are `bigint`, which `JSON.stringify` writes as strings.
+ * Whole numbers beyond 2^53, even in a column of decimals, are `bigint`, which `JSON.stringify` writes as strings.
  */
 export type QueryRow = Readonly<Record<string, SqlValue>>;
 
@@ -100,6 +101,7 @@ export async function sql<Row = QueryRow>(
       sqlVersion,
       data: listOf(options.data),
       networkTables: listOf(options.table),
+      hasFiles: (name: string) => Object.keys(tables ?? {}).some((one) => isSameTable(one, name)),
       filesOf: (names: readonly string[]) => sourcesOf(names, tables, context),
       engine: options.engine,
     };
@@ -123,10 +125,13 @@ export function namedRows(table: SqlResult): Pick<QueryResult, 'columns' | 'rows
   });
   const objectOf = (cells: readonly SqlValue[]): QueryRow =>
     Object.fromEntries(columns.map((name, at) => [name, cells[at]!]));
-  const rows = table.rows.map((exact) => {
-    const cells = exact.map((cell) =>
-      typeof cell === 'bigint' && Number.isSafeInteger(Number(cell)) ? Number(cell) : cell,
-    );
+  const rows = table.rows.map((exact, number) => {
+    const cells = exact.map((given, at) => {
+      const digits = table.decimals?.get(number * columns.length + at) ?? '';
+      const whole = /^(-?\d+)(\.0+)?$/.exec(digits)?.[1];
+      const cell = whole === undefined ? given : BigInt(whole);
+      return typeof cell === 'bigint' && Number.isSafeInteger(Number(cell)) ? Number(cell) : cell;
+    });
     const row = objectOf(cells);
     if (!cells.some((cell) => typeof cell === 'bigint') || taken.has('toJSON')) return row;
     const value = () =>

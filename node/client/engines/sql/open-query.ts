@@ -54,13 +54,13 @@ export async function openQuery(
   );
   const reading = { ...request.reading, ...settingsFor(request, versions, context) };
   const query = parseQuery(request.query, { ...versions, options: reading });
-  const { sources: named, proof } = await tableSources(query.tables, request, context);
+  const { sources: named, tableWork } = await tableSources(query.tables, request, context);
   const sources: typeof named = withInput(named, versions);
   const engine = request.engine ?? (await sqlEngine(versions));
   const hasDataSet =
     readerFeatures(versions).projection && sources.some(({ data }) => data !== undefined);
   const options = hasDataSet ? { ...reading, allColumns: true as const } : reading;
-  return { query, ...versions, options, accept: request.accept ?? [], sources, proof, engine };
+  return { query, ...versions, options, accept: request.accept ?? [], sources, tableWork, engine };
 }
 
 /** The earlier versions have only SQLite's dialect, and do not record it. */

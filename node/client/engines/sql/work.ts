@@ -5,7 +5,8 @@
  *
  * - a data set with the table's name;
  * - a version of a table of the network with that name;
- * - files, which the caller finds.
+ * - files, which the caller finds;
+ * - a collection of a table of the network.
  *
  * The tables are read once and uploaded (`upload-tables.ts`). Then `arrange.ts` decides:
  *
@@ -39,14 +40,14 @@ export async function queryWork(
 ): Promise<EngineWork> {
   const { host, option, signal } = context;
   const opened = await openQuery(request, context);
-  const { sources, proof, engine } = opened;
+  const { sources, tableWork, engine } = opened;
   const title = plainText(request.query.replace(/\s+/g, ' '), jobNameMax);
   const common = {
     title,
     parameters: '',
     isLawful: true,
     freeFuel: sqlFuel,
-    tables: proof,
+    ...tableWork,
     explain,
   };
   if (request.since !== undefined)

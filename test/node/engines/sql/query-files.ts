@@ -12,12 +12,17 @@ import { type OpenedProgram, openProgram } from '../../../../node/sandbox/execut
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { runItems } from './run-query.ts';
 
-/** One file, or a folder with files by their paths. */
-export type TableContent = string | Uint8Array | Readonly<Record<string, string | Uint8Array>>;
+/** One file, a function that opens one, or a folder with files by their paths. */
+export type TableContent =
+  | string
+  | Uint8Array
+  | (() => InputFile)
+  | Readonly<Record<string, string | Uint8Array>>;
 
 const opened = new WeakMap<Uint8Array, OpenedProgram>();
 
 function filesOf(table: string, content: TableContent): InputFile[] {
+  if (typeof content === 'function') return [content()];
   if (typeof content === 'string') return [memoryFile(table, utf8(content))];
   if (content instanceof Uint8Array) return [memoryFile(table, content)];
   return Object.entries(content).map(([name, one]) => ({
