@@ -201,7 +201,7 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
   expect(peers.lies).toBeGreaterThan(transitions);
   expect(await lonely.input(table, imported.number)).toBeNull();
   expect(await lonely.program(blobCid(programs[1]!))).toBeNull();
-  expect(await lonely.input(table, transitions - 1)).toBeNull();
+  expect(await lonely.input(table, 1)).toBeNull();
   expect((await lonely.proofs(table, transitions - 1))!.entries).toEqual([]);
 
   // A restart tries the holes again.

@@ -15,7 +15,7 @@ const stepCount = 4;
 /** A run of this many retries that fill nothing is followed by a pause, which grows to a minute. */
 const runStepCountMax = 64;
 /** Milliseconds to search the blobs of peers. An old hole can have very many inputs that nobody has. */
-const searchMs = 100;
+export const searchMs = 100;
 
 export type FillerDeps = EntryDeps & {
   readonly peers: Pick<PeerJournals, 'evidence' | 'content'>;

@@ -6,7 +6,7 @@ import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import { hasOrderProofs, type OrderProofs } from '../../../api-schema/order-proofs.ts';
 import { scheduleTables } from '../schedule.ts';
 import { gatherEntry, lacksOrders, ownEvidence, withOwnOrders } from './entries.ts';
-import { type FillerDeps, startHoleFiller } from './filler.ts';
+import { type FillerDeps, searchMs, startHoleFiller } from './filler.ts';
 import { dueHole } from './holes.ts';
 
 /** How many earlier records a new journal begins with. An archive that is further behind skips to as many. */
@@ -49,12 +49,16 @@ export function startJournalWriter(deps: FillerDeps): JournalWriter {
   const createdHeights = new Map<Hex, number>();
   let expiredMs = 0;
   const filler = startHoleFiller(deps);
+  // An archive that syncs old blocks finds few inputs among blobs, and the filler gets them sooner.
+  const search = journal.isArchive ? { fetchTimeoutMs: searchMs } : {};
 
   /** Returns false if the record is not in the state on disk yet. */
   const add = async (table: Uint8Array, number: number): Promise<boolean> => {
     const own = await ownEvidence(deps, table, number);
     if (own === null) return false;
-    const entry = await gatherEntry(deps, table, own, (wanted) => deps.readBlob(table, wanted));
+    const entry = await gatherEntry(deps, table, own, (wanted) =>
+      deps.readBlob(table, { ...wanted, ...search }),
+    );
     await journal.add(table, entry);
     if (dueHole(journal.holes(table))?.tries === 0) filler.add(hex(table));
     return true;
