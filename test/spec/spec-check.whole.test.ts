@@ -56,6 +56,7 @@ import { redrawnScene, type Scene, scene } from '../support/receipt/scene.ts';
 import { proofOf, resigned, votesFor } from '../support/receipt/state-proof-scene.ts';
 import { audited, type Case, damaged, mutated } from '../support/receipt/verdict-cases.ts';
 import { machineVectors } from '../support/spec/vectors.ts';
+import { accountsScene } from '../support/tables/accounts-scene.ts';
 import { partScene } from '../support/tables/part-proofs.ts';
 import { tableScene } from '../support/tables/scene.ts';
 import { sharedScene } from '../support/tables/shared-scene.ts';
@@ -517,6 +518,15 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(new Set(compare(Object.entries(honest)))).toEqual(new Set(['VERIFIED']));
     expect(compare([['eras', honest.eras]], null)).toEqual(['CANNOT TELL']);
     expect(compare(rejected.map(([name, bytes]) => [name, bytes]))).not.toContain('VERIFIED');
+  });
+
+  test('histories that name writers and owners', () => {
+    const { honest, forged, asVersion2 } = accountsScene();
+    expect(new Set(compare(Object.entries(honest)))).toEqual(new Set(['VERIFIED']));
+    expect(new Set(compare([...forged, ['version 2', asVersion2]]))).toEqual(
+      new Set(['REFUTED file']),
+    );
+    expect(compare(damaged(['all', honest.all], 24))).not.toContain('VERIFIED');
   });
 
   test('table rows and transitions that are valid, forged, damaged or below the policy', () => {

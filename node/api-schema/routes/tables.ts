@@ -100,6 +100,22 @@ const watchNoticeSchema = z
   .openapi('WatchNotice');
 export type WatchNotice = z.infer<typeof watchNoticeSchema>;
 
+/** An owner rarely signs more than one change for a block. */
+export const decisionCountMax = 16;
+const decisionsSchema = z
+  .object({
+    /** Signed transactions in hexadecimal. The ledger may have refused them. */
+    data: z
+      .array(
+        z
+          .string()
+          .max(16_384)
+          .regex(/^(?:[0-9a-f]{2})+$/),
+      )
+      .max(decisionCountMax),
+  })
+  .openapi('TableDecisions');
+
 const restoreAnswers = jsonAnswer(
   '`available` if a node still has it; otherwise `restored` if the body matches its id, or `lost`.',
   restoreSchema,
@@ -150,6 +166,14 @@ export const tableDeclarations = {
     params: ofTable,
     query: adminLogQuery,
     answers: jsonAnswer('A page of changes, and the first indexed height.', adminLogSchema),
+    problems: [404],
+  },
+  tableDecisions: {
+    method: 'get',
+    path: '/v1/tables/{address}/decisions/{height}/{account}',
+    summary: 'The signed transactions in one block with which an account configures a table',
+    params: z.strictObject({ address: hex32, height: number, account: hex32 }),
+    answers: jsonAnswer('The transactions that have no other action.', decisionsSchema),
     problems: [404],
   },
   transitions: {

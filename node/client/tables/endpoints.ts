@@ -53,6 +53,8 @@ function plainEndpoints(node: Client, asking: Asking) {
       ),
     changes: (table: Uint8Array, options?: PageOptions) =>
       reported(page(transport, routes.tableChanges, at(table, {}), paging(options)), asking),
+    decisions: (table: Uint8Array, height: number, account: string) =>
+      json(routes.tableDecisions, at(table, { height, account })),
     cost: (table: Uint8Array, number: number) => json(routes.transitionCost, at(table, { number })),
     receipt: (table: Uint8Array, number: number) =>
       bytes(routes.transitionReceipt, at(table, { number }), proofBytesMax),

@@ -1,7 +1,9 @@
 /** The read-only routes for tables, their transitions, orders and rows. Changes go through transactions. */
 
+import { signedTransactionCodec } from '../../../protocol/account/transaction.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { parseJson } from '../../../protocol/json.ts';
+import { transactionsIn } from '../../../protocol/ledger/block.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import {
   type EndedOrder,
@@ -22,6 +24,7 @@ import { recent } from '../../../protocol/lru.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
+import { configurationIn } from '../../../protocol/receipt/table/signed-decision.ts';
 import { formatOf } from '../../../protocol/table/encoding/format.ts';
 import { outcomesRootOf } from '../../../protocol/table/encoding/orders.ts';
 import { orderOutcomesCodec } from '../../../protocol/table/transact/outcomes.ts';
@@ -32,7 +35,7 @@ import {
   orderResultType,
 } from '../../api-schema/order-result.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
-import { callCandidateCountMax } from '../../api-schema/routes/tables.ts';
+import { callCandidateCountMax, decisionCountMax } from '../../api-schema/routes/tables.ts';
 import { bytesType, cborType } from '../../api-schema/schemas.ts';
 import {
   cidView,
@@ -102,6 +105,15 @@ function headRoutes({ node }: ApiDeps): readonly Route[] {
         ...(await node.adminChanges(tableAt(node, params.address).table, query)),
       }),
     ),
+    route(routes.tableDecisions, async ({ params: { address, height, account } }) => {
+      const { table } = tableAt(node, address);
+      const { block } = (await node.block(height)) ?? unknown(`no block at height ${height}`);
+      const data = transactionsIn(block.items)
+        .filter((one) => configurationIn(one, table) && hex(one.transaction.account) === account)
+        .slice(0, decisionCountMax)
+        .map((one) => hex(signedTransactionCodec.encode(one)));
+      return json({ data });
+    }),
     route(routes.tableHoldings, async ({ params, request }) => {
       const { table, head } = tableAt(node, params.address);
       const data = await node.tables.holdings(table, request.signal);

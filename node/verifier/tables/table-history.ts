@@ -1,5 +1,5 @@
 /** Reads the history of a table, which `table audit` gathers. */
-import { hex } from '../../../protocol/bytes.ts';
+import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import {
   auditedRecords,
@@ -7,6 +7,7 @@ import {
   auditTableHistory,
   type HistoryFault,
   type ProvedHistory,
+  programChanges,
   type TableHistory,
   type TableHistoryAudit,
   versionRangeText,
@@ -17,6 +18,7 @@ import { counted, oneLine } from '../../base/text.ts';
 import {
   type CopyComparison,
   type Dependency,
+  type Fact,
   type FileEvidence,
   notCompared,
   type ProvedOutcome,
@@ -32,6 +34,15 @@ import { controlFacts, idText, provedAtText } from './table-facts.ts';
 /** A program or a writer, with the number of audited versions that it made. */
 type VersionMaker = { readonly id: string; readonly versions: number };
 
+/** A signature does not show that its approval was counted, nor for which installation of the program. */
+type ApprovedProgram = {
+  readonly program: string;
+  /** For each installation, the first version that the program made, or would make. */
+  readonly versions: readonly number[];
+  /** `latestMs` is the deadline of the signed transaction. */
+  readonly signatures: readonly { readonly owner: string; readonly latestMs: number }[];
+};
+
 type HistorySummary = {
   readonly table: string;
   readonly name: string;
@@ -45,8 +56,11 @@ type HistorySummary = {
   readonly height: number;
   readonly timeMs: number;
   readonly programs: readonly VersionMaker[];
-  /** Leaves out the versions of groups, and those for which the file has only an era. */
+  /** A version counts for each account that has a successful order or batch in it. */
   readonly writers: readonly VersionMaker[];
+  /** The number of versions whose writers the file does not show. */
+  readonly unnamedVersions: number;
+  readonly approvals: readonly ApprovedProgram[];
   /** The audited version that converted the table to format 2. No program or writer is counted for it. */
   readonly converted?: number;
 };
@@ -151,14 +165,58 @@ function makersOf(history: ProvedHistory, role: 'program' | 'writer'): readonly 
     for (const { program, version, lastVersion } of auditedSpans(history))
       add(program, lastVersion - version + Number(converted < version || converted > lastVersion));
   else
-    for (const record of auditedRecords(history))
-      add(isGroup(record) || isConversion(record) ? null : record.writer, 1);
+    for (const writers of writersOfVersions(history))
+      for (const writer of new Map(writers.map((one) => [hex(one), one])).values()) add(writer, 1);
   return [...counts].map(([id, versions]) => ({ id, versions }));
+}
+
+/** One list for each version whose writers the file shows. */
+function writersOfVersions(history: ProvedHistory): readonly (readonly Uint8Array[])[] {
+  return auditedRecords(history)
+    .filter((record) => !isConversion(record))
+    .map((record) => (isGroup(record) ? history.groupWriters.get(record.number) : [record.writer]))
+    .filter((writers) => writers !== undefined);
+}
+
+/** A table's first program needs no approval, so it is listed only if it has one. */
+function approvedPrograms(history: ProvedHistory): readonly ApprovedProgram[] {
+  const changes = programChanges(history);
+  const programs = new Map(changes.map(({ program }) => [idText(program), program]));
+  return [...programs].flatMap(([id, program]) => {
+    const own = changes.filter((one) => sameBytes(one.program, program));
+    const signatures = history.approvals
+      .filter(({ change }) => sameBytes(change.program!, program))
+      .map(({ signer, latestMs }) => ({ owner: hex(signer), latestMs }))
+      .sort((a, b) => a.latestMs - b.latestMs);
+    if (signatures.length === 0 && own.every(({ isFirst }) => isFirst)) return [];
+    return [{ program: id, versions: own.map(({ version }) => version), signatures }];
+  });
+}
+
+function approvalFact(
+  { program, versions, signatures }: ApprovedProgram,
+  trust: Trust | null,
+): Fact {
+  const subject = `program ${program}, used from version ${versions.join(' and from version ')}`;
+  if (signatures.length === 0) return { name: 'approval', text: `not shown for ${subject}` };
+  const count = new Set(signatures.map(({ owner }) => owner)).size;
+  return {
+    name: 'approval',
+    text: `${counted(count, 'owner')} signed an approval of ${subject}`,
+    details: [
+      ...signatures.map(
+        ({ owner, latestMs }) =>
+          `${accountText(owner, trust)}, with the deadline ${dateText(latestMs)}`,
+      ),
+      'each signed settings that name this program; the file does not show which approvals counted, and may omit some',
+    ],
+  };
 }
 
 function summaryOf(history: ProvedHistory): HistorySummary {
   const { table, head, since, height, timeMs, records, eras } = history;
   const converted = convertedVersion(history);
+  const written = head.version - since - Number(converted !== undefined);
   const start =
     [...records, head].find(({ version }) => version === since) ??
     eras?.eras.find(({ version }) => version === since + 1);
@@ -175,14 +233,14 @@ function summaryOf(history: ProvedHistory): HistorySummary {
     timeMs,
     programs: makersOf(history, 'program'),
     writers: makersOf(history, 'writer'),
+    unnamedVersions: written - writersOfVersions(history).length,
+    approvals: approvedPrograms(history),
     ...(converted !== undefined && { converted }),
   };
 }
 
 function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOutcome {
-  const { since, sinceRoot, version, root, writers, converted } = summary;
-  const written = version - since - Number(converted !== undefined);
-  const unnamed = writers.reduce((left, { versions }) => left - versions, written);
+  const { since, sinceRoot, version, root, writers, converted, unnamedVersions: unnamed } = summary;
   const others = { name: 'writer', text: `not shown for ${counted(unnamed, 'version')}` };
   const exception =
     converted === undefined
@@ -200,6 +258,7 @@ function historyOutcome(summary: HistorySummary, trust: Trust | null): ProvedOut
         text: `${accountText(id, trust)}, ${counted(versions, 'version')}`,
       })),
       ...(unnamed > 0 ? [others] : []),
+      ...summary.approvals.map((one) => approvalFact(one, trust)),
       { name: 'from', text: `version ${since}, root ${sinceRoot ?? 'not shown'}` },
       { name: 'to', text: `version ${version}, root ${root}` },
       { name: 'at', text: provedAtText(summary) },

@@ -209,7 +209,7 @@ export function orderText({ version, outcome }: TransitionRecord, order: TaggedO
   return `order ${order.place + 1} of ${order.count} ${where}`;
 }
 
-function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<TaggedProof> {
+export function checkOrder({ network, key, value }: ProvedEntry): CheckOutcome<TaggedProof> {
   mark('Z80');
   const other = fails(
     'AUDIT_TABLE',

@@ -4,10 +4,13 @@
  * Each version has one origin: a complete transition, which leaves a record, or a deletion, which does
  * not. The audit passes only if it has a proved record or era for each version up to the proved head.
  * So leaving out a proof can prevent a verdict, but cannot hide an edit or feign a deletion.
+ *
+ * A file can also name writers and approving owners (`history-accounts.ts`).
  */
 import { mark } from '../../assert.ts';
-import { sameBytes } from '../../bytes.ts';
+import { hex, sameBytes } from '../../bytes.ts';
 import { tryDecode } from '../../codec/codec.ts';
+import { portableSuite } from '../../crypto/signature.ts';
 import {
   eraOf,
   erasKey,
@@ -19,7 +22,12 @@ import type { TableHead, TransitionRecord } from '../../ledger/tables/store.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
 import { isConversion } from '../../table/encoding/change.ts';
 import { frontVersion } from '../magic.ts';
-import { auditStateProof, type StateAudit, type StateAuditOptions } from '../state/audit.ts';
+import {
+  auditStateProof,
+  type ProvedEntry,
+  type StateAudit,
+  type StateAuditOptions,
+} from '../state/audit.ts';
 import { checkTerms, type StateTerms } from '../state/terms.ts';
 import type { Trust } from '../trust/trust.ts';
 import {
@@ -33,11 +41,19 @@ import {
 } from '../verdict.ts';
 import { headOfEntry, headTerms, recordOfEntry, type TableFinding } from './audit.ts';
 import {
-  eraHistoryVersion,
+  approvalTest,
+  type GroupWriters,
+  type ProgramChange,
+  writersOfGroups,
+} from './history-accounts.ts';
+import {
+  historyVersionMax,
+  historyVersionOf,
+  type TableHistoryProof,
   tableHistoryCodec,
   tableHistoryMagic,
-  tableHistoryVersion,
 } from './history-proof.ts';
+import { readDecision, type SignedDecision } from './signed-decision.ts';
 
 /** A claim about a table, with a head and records that are known to be genuine. */
 export type TableHistory = {
@@ -60,14 +76,21 @@ export type HistoryFault = {
   readonly program: Uint8Array | null;
 };
 
-export type ProvedHistory = TableHistory & {
-  readonly table: Uint8Array;
-  /** The block at which the head is proved. */
-  readonly height: number;
-  readonly timeMs: number;
-  readonly terms: StateTerms;
-  readonly faults: readonly HistoryFault[];
+/** A file may leave out any group and any approval. */
+type NamedAccounts = {
+  readonly groupWriters: GroupWriters;
+  readonly approvals: readonly SignedDecision[];
 };
+
+export type ProvedHistory = TableHistory &
+  NamedAccounts & {
+    readonly table: Uint8Array;
+    /** The block at which the head is proved. */
+    readonly height: number;
+    readonly timeMs: number;
+    readonly terms: StateTerms;
+    readonly faults: readonly HistoryFault[];
+  };
 
 export type TableHistoryAudit = {
   readonly findings: readonly TableFinding[];
@@ -91,7 +114,7 @@ export function auditTableHistory(
   options: HistoryAuditOptions = {},
 ): TableHistoryAudit {
   const states: StateAudit[] = [];
-  const read = readHistory(bytes, options.notBeforeMs ?? 0, (proof) => {
+  const read = readHistory(bytes, options, (proof) => {
     states.push(auditStateProof(proof, trust, options));
     return states.at(-1)!;
   });
@@ -107,16 +130,16 @@ export function auditTableHistory(
 
 function readHistory(
   bytes: Uint8Array,
-  notBeforeMs: number,
+  { notBeforeMs = 0, suite = portableSuite }: HistoryAuditOptions,
   audit: (proof: Uint8Array) => StateAudit,
 ): CheckOutcome<ProvedHistory> {
   mark('Z54');
   const version = frontVersion(bytes, tableHistoryMagic);
   if (version === null) return cannotTell('TABLE_PROOF_FOREIGN', 'the file is not a table history');
-  if (version !== tableHistoryVersion && version !== eraHistoryVersion)
+  if (version < 1 || version > historyVersionMax)
     return cannotTell('TABLE_PROOF_VERSION', `this release cannot read format ${version}`);
   const file = tryDecode(tableHistoryCodec, bytes);
-  if (file === null || (file.eras !== undefined) !== (version === eraHistoryVersion))
+  if (file === null || historyVersionOf(file) !== version)
     return fails('TABLE_PROOF_MALFORMED', 'the file is truncated or damaged');
   const first = audit(file.head);
   if (first.proved === null) return unproved(first);
@@ -136,7 +159,7 @@ function readHistory(
   }
   const eras = file.eras && readEras(audit(file.eras), table);
   if (eras?.value === null) return { ...eras, value: null };
-  const { height, timeMs } = first.proved;
+  const { network, height, timeMs } = first.proved;
   const { since, programs } = file;
   mark('Z55');
   const shown = `the table is proved at height ${height}, with version ${head.version}`;
@@ -151,8 +174,51 @@ function readHistory(
       'AUDIT_TABLE_ORDER',
       'the transitions in the file are out of order or contradict each other',
     );
+  const accounts = readAccounts(file, table, history, audit, { network, suite });
+  if (accounts.value === null) return { ...accounts, value: null };
   const terms = headTerms(head, first.proof!.final.version!);
-  return holds(shown, { ...history, table, height, timeMs, terms, faults });
+  return holds(shown, { ...history, ...accounts.value, table, height, timeMs, terms, faults });
+}
+
+function readAccounts(
+  { orders = [], decisions = [] }: TableHistoryProof,
+  table: Uint8Array,
+  history: TableHistory,
+  audit: (proof: Uint8Array) => StateAudit,
+  verifier: Parameters<typeof readDecision>[2],
+): CheckOutcome<NamedAccounts> {
+  const entries: ProvedEntry[] = [];
+  for (const proof of orders) {
+    const state = audit(proof);
+    if (state.proved === null) return unproved(state);
+    entries.push(state.proved);
+  }
+  const groupWriters = writersOfGroups(entries, table, auditedRecords(history));
+  if (groupWriters === null)
+    return fails('AUDIT_TABLE_ACCOUNTS', 'the orders in the file are not those of its groups');
+  const approvals = decisions
+    .filter((bytes, at) => at === 0 || hex(decisions[at - 1]!) < hex(bytes))
+    .flatMap((bytes) => readDecision(bytes, table, verifier) ?? [])
+    .filter(approvalTest(history, programChanges(history)));
+  return approvals.length === decisions.length
+    ? holds('the writers and the approvals are proved', { groupWriters, approvals })
+    : fails(
+        'AUDIT_TABLE_ACCOUNTS',
+        "a decision in the file is not an owner's approval of one of its programs",
+      );
+}
+
+/** The changes of the program after `since`, as far as the versions and the head show them. */
+export function programChanges(history: Omit<TableHistory, 'programs'>): readonly ProgramChange[] {
+  const { since, head } = history;
+  const next = { program: head.program, version: head.version + 1 };
+  const runs = [...auditedSpans({ ...history, since: since - 1 }), next].flatMap(
+    ({ program, version }) => (program === null ? [] : [{ program, version }]),
+  );
+  return runs.flatMap((run, at) => {
+    const isNew = at === 0 || !sameBytes(runs[at - 1]!.program, run.program);
+    return isNew && run.version > since ? [{ ...run, isFirst: at === 0 }] : [];
+  });
 }
 
 function readEras(state: StateAudit, table: Uint8Array): CheckOutcome<TableEras> {

@@ -1,7 +1,8 @@
 """The history of a table, after table.md."""
 from .audit import Untold, audited, front
-from .table import checked_policy, proved_entry, run_until_fault, table_name
-from .values import Refused, need, types
+from .proofs import message
+from .table import GROUP_WRITER, checked_policy, proved_entry, run_until_fault, table_name
+from .values import Refused, encode, need, types
 
 MAGICS = ['anwansi-table-history']
 # In place of a program, for the version that a conversion made (Z113).
@@ -25,10 +26,11 @@ class History:
 
     def file(self):
         """Z54, Z55"""
-        if front(self.data, MAGICS)[1] not in (1, 2):
+        if front(self.data, MAGICS)[1] not in (1, 2, 3):
             raise Untold('Z54: another version')
-        self.claim = claim = types['table history with eras'].read(self.data)
-        need(hasattr(claim, 'eras') == (claim.version == 2), 'Z54: the wrong version')
+        self.claim = claim = types['table history with accounts'].read(self.data)
+        version = 3 if hasattr(claim, 'orders') else 2 if hasattr(claim, 'eras') else 1
+        need(claim.version == version, 'Z54: the wrong version')
         self.state = self.verified(claim.head)
         address, self.head, _ = proved_entry(self.state, 'table')
         records = []
@@ -37,12 +39,64 @@ class History:
             need(other == address, 'Z54: a record of another table')
             need(not records or records[-1].number != record.number, 'Z54: a repeated record')
             records.append(record)
-        eras = self.eras(address) if claim.version == 2 else []
+        eras = self.eras(address) if hasattr(claim, 'eras') else []
         if (any(record.number >= self.head.transitions for record in records)
                 or claim.since > self.head.version):
             raise Untold('Z55: the head is too old')
-        self.spans = within(self.walk(records, eras), claim.since + 1, self.head.version)
-        return f'{table_name(address, self.head)}, version {self.head.version}'
+        spans = list(self.walk(records, eras))
+        self.spans = within(spans, claim.since + 1, self.head.version)
+        named = ''
+        if version == 3:
+            named = (f'; writers of groups {self.writers(address, records)}'
+                     f'; signed approvals {self.approvals(address, records, spans)}')
+        return f'{table_name(address, self.head)}, version {self.head.version}{named}'
+
+    def writers(self, address, records):
+        """Z178: the writers of the successful orders."""
+        states = [self.verified(proof) for proof in self.claim.orders]
+        logs = {one.number: one.batch for one in records if one.writer == GROUP_WRITER
+                and one.outcome.kind == 'done' and one.version >= self.claim.since}
+        number, place, writers = -1, 0, set()
+        for state in states:
+            other, record, order = proved_entry(state, 'order')
+            log = logs.get(record.number)
+            need(other == address and log and order.log and log.cid == order.log.cid,
+                 'Z178: not an order of an audited group')
+            need(order.place == place and (record.number == number if place else record.number > number),
+                 'Z178: out of order')
+            number, place = record.number, (place + 1) % order.count
+            if record.outcome.kind == 'done':
+                writers.add(record.writer.hex())
+        need(place == 0, 'Z178: a group lacks orders')
+        return sorted(writers)
+
+    def approvals(self, address, records, spans):
+        """Z179: each owner with the program that it has signed."""
+        head, since, state, found = self.head, self.claim.since, self.state, []
+        runs = [*within(spans, since, head.version), (head.version + 1, None, head.program)]
+        runs = [(first, program) for first, _, program in runs if program not in (None, CONVERSION)]
+        changes = [(first, program) for (first, program), (_, before) in zip(runs, [(0, None), *runs])
+                   if program != before and first > since]
+        tenures = {(head.owner, 0): 0}
+        for one in [*records, head]:
+            last = one.version + (one is not head and one.outcome.kind == 'done')
+            terms = getattr(one, 'control', None)
+            owners, first = (terms.owners, terms.since) if terms else ([one.owner], 0)
+            tenures.update({(owner, first): last for owner in owners})
+        need(self.claim.decisions == sorted(set(self.claim.decisions)), 'Z179: out of order')
+        for signed in map(types['signed transaction'].read, self.claim.decisions):
+            sent = signed.transaction
+            change = sent.actions[0].change if [one.kind for one in sent.actions] == ['table'] else None
+            need(change and change.kind == 'configure' and change.table == address,
+                 'Z179: not a decision about this table')
+            need(sent.network == state.id and state.signed_by(
+                sent.account, message('transaction', state.id, encode(sent.wire)), signed.signature),
+                'Z179: not signed')
+            need(any(owner == sent.account and first < version <= last + 1
+                     for version, program in changes if program == change.program
+                     for (owner, first), last in tenures.items()), 'Z179: not the approval of an owner')
+            found.append((sent.account.hex(), change.program.hex()))
+        return found
 
     def eras(self, address):
         """Z83"""

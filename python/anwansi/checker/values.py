@@ -497,9 +497,10 @@ table_eras = extended(dict(next=count, version=count, eras=many(struct(
     version=count, origin=word('program', 'edit', 'deletion'), program=maybe(cid),
     root=maybe(cid)), 64)), dict(converted=count))
 carried_state = data(9 * 2**20 + 2**18, 0)
-table_history = extended(dict(
-    magic=text(21), version=uint(2, 1), since=count, programs=many(cid, 64), head=carried_state,
-    records=many(carried_state, 32_768)), dict(eras=carried_state))
+table_history = extended_either(dict(
+    magic=text(21), version=uint(3, 1), since=count, programs=many(cid, 64), head=carried_state,
+    records=many(carried_state, 32_768)), dict(eras=carried_state),
+    dict(orders=many(carried_state, 32_768), decisions=many(data(49_280, 0), 1_024)))
 table_proof = struct(
     magic=text(19), version=uint(7, 1), state=carried_state,
     about=union(row=struct(key=utf8(200, 1), page=page, index=uint(2**18 - 1), path=path,
@@ -603,7 +604,8 @@ types = {
     'trie part changes': Type(struct(lists=change_lists, pieces=maybe(data(2**24, 0))), 2**27, 2**21),
     'trie parts': Type(many(stepped_trie_part, 64, 1), 2**24),
     'table eras': Type(table_eras, 8_192),
-    'table history with eras': Type(table_history, 2**28),
+    'table history with eras': Type(table_history, 2**28, 2**17),
+    'table history with accounts': Type(table_history, 2**28, 2**17),
     'table proof': Type(table_proof, 17 * 2**20 + 2**18 + 2**17),
     'rows proof': Type(rows_proof, 2 * (9 * 2**20 + 2**18) + 2**23),
     'trie rows proof': Type(trie_rows_proof, 2 * (9 * 2**20 + 2**18) + 2**25 + 2**16),

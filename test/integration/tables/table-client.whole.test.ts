@@ -270,7 +270,12 @@ test('the routes match their OpenAPI document', async () => {
     200: ['', '/holdings', '/row?key=..', '/row?key=a&proof=true', '/transitions?limit=1'].concat(
       ['/transitions/2/receipt', '/transitions/2/refusals', '/versions/0/list'],
       ['/row/changes?key=a', '/row/changes?key=a&before=1', '/row/messages?key=a'],
-      ['/changes', '/transitions/2/cost', '/transitions/2/batch'],
+      [
+        '/changes',
+        `/decisions/1/${hex(tables.account)}`,
+        '/transitions/2/cost',
+        '/transitions/2/batch',
+      ],
       ['/versions/3/pages?cursor=1&limit=2', '/versions/0/pages', '/versions/3/pages/0'],
     ),
     400: [
@@ -282,6 +287,7 @@ test('the routes match their OpenAPI document', async () => {
       '/changes?cursor=x',
     ],
     404: [
+      `/decisions/99999999/${hex(tables.account)}`,
       '/transitions/99/cost',
       '/transitions/99/batch',
       '/transitions/8192/receipt',

@@ -43,8 +43,13 @@ test.each([
 
 test('eras prove what records prove, apart from the writers', async () => {
   const { proved } = await report(honest.records);
+  expect(proved).toMatchObject({ unnamedVersions: 1 });
   expect((await report(honest.both)).proved).toEqual(proved);
-  expect((await report(honest.eras)).proved).toEqual({ ...proved, writers: [] });
+  expect((await report(honest.eras)).proved).toEqual({
+    ...proved,
+    writers: [],
+    unnamedVersions: 2,
+  });
 });
 
 test.each(rejected)('rejects %s', async (_, bytes, code) => {

@@ -186,7 +186,7 @@ test.each([
   ['a missing byte', file({}).subarray(0, -1), 'refuted', 'TABLE_PROOF_MALFORMED'],
   [
     'a later format',
-    file({}).with(tableHistoryMagic.length + 2, 3),
+    file({}).with(tableHistoryMagic.length + 2, 4),
     'cannot-tell',
     'TABLE_PROOF_VERSION',
   ],

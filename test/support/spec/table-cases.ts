@@ -262,6 +262,21 @@ export const provedTableTypes: readonly WireType[] = [
     }),
     'table history with eras',
   ),
+  wireType(
+    tableHistoryCodec,
+    (d) => ({
+      magic: tableHistoryMagic,
+      version: 3,
+      since: count(d),
+      programs: d.many(2, () => cid(d)),
+      head: d.bytes(8),
+      records: d.many(3, () => d.bytes(8)),
+      ...(d.flag() && { eras: d.bytes(8) }),
+      orders: d.many(3, () => d.bytes(8)),
+      decisions: d.many(3, () => d.bytes(8)),
+    }),
+    'table history with accounts',
+  ),
 ];
 
 const path = (d: Draw) => byteText(d.bytes(d.below(40)));

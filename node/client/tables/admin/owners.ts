@@ -83,8 +83,7 @@ export async function chosenControl(
   return { owners, threshold: seal ? null : threshold, reservesBulk };
 }
 
-async function provedApprovals(session: TableSession, decision: Decision) {
-  const { table } = decision;
+export async function provedApprovals(session: TableSession, table: Uint8Array) {
   const read = async () => {
     const state = await provedAfter(session, 0, [tableKeys.head(table), approvalsKey(table)]);
     return state === 'open' ? undefined : state.cursor;
@@ -92,21 +91,22 @@ async function provedApprovals(session: TableSession, decision: Decision) {
   const cursor = await poll(read, { intervalMs: 200, timeoutMs: 30_000, signal: session.signal });
   if (!cursor) throw wrongAnswer('no current proof of the approvals');
   const { pending = [], used = [] } = approvalsPlace(cursor, table).get() ?? {};
-  const isSame = ({ id }: (typeof pending)[number]): boolean => sameBytes(id, decisionId(decision));
   const { control } = tableStore(cursor).head(table).get() ?? {};
-  return { control, pending, same: pending.filter(isSame), used: used.filter(isSame) };
+  return { control, pending, used };
 }
 
 /** The first try of an interrupted edit may have counted already. @throws TableError TABLE_ALREADY_DECIDED */
 export async function checkUndecided(session: TableSession, decision: Decision): Promise<void> {
-  const { used } = await provedApprovals(session, decision);
-  if (used.some(({ owner }) => sameBytes(owner, session.account)))
+  const { used } = await provedApprovals(session, decision.table);
+  const own = used.find(({ owner }) => sameBytes(owner, session.account));
+  if (own !== undefined && sameBytes(own.id, decisionId(decision)))
     throw new TableError('TABLE_ALREADY_DECIDED', 'this edit was made with your earlier approval');
 }
 
 /** Call this once the decision's transaction is final. @throws TableError TABLE_APPROVAL_PENDING */
 export async function checkApproved(session: TableSession, decision: Decision): Promise<void> {
-  const { control, pending, same } = await provedApprovals(session, decision);
+  const { control, pending } = await provedApprovals(session, decision.table);
+  const same = pending.filter(({ id }) => sameBytes(id, decisionId(decision)));
   const count = same.findIndex(({ owner }) => sameBytes(owner, session.account)) + 1;
   if (count === 0 || count >= (control?.threshold ?? 0)) return;
   const others =

@@ -1,6 +1,6 @@
 /** Gathers the history of a table from an untrusted node, and has it audited. */
 
-import { hex, sameBytes } from '../../../../protocol/bytes.ts';
+import { hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
 import { tryDecode } from '../../../../protocol/codec/codec.ts';
 import type { CryptoSuite } from '../../../../protocol/crypto/suite.ts';
 import {
@@ -8,7 +8,7 @@ import {
   type TableEras,
   tableErasCodec,
 } from '../../../../protocol/ledger/tables/eras.ts';
-import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
+import { isGroup, orderEntryCodec } from '../../../../protocol/ledger/tables/order-store.ts';
 import {
   type TableHead,
   type TransitionRecord,
@@ -17,20 +17,23 @@ import {
 } from '../../../../protocol/ledger/tables/store.ts';
 import { formatCid } from '../../../../protocol/merkle/blob.ts';
 import type { Cid } from '../../../../protocol/merkle/cid.ts';
-import { stateProofBytesMax, stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
+import { stateProofCodec } from '../../../../protocol/receipt/state/proof.ts';
 import { headOfEntry, recordOfEntry } from '../../../../protocol/receipt/table/audit.ts';
 import {
   auditedRecords,
   auditedSpans,
   auditTableHistory,
+  programChanges,
   type TableHistory,
 } from '../../../../protocol/receipt/table/history.ts';
+import { approvalTest } from '../../../../protocol/receipt/table/history-accounts.ts';
 import {
   historyLimits,
   issueTableHistory,
   tableHistoryCodec,
 } from '../../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
+import { readDecision } from '../../../../protocol/receipt/table/signed-decision.ts';
 import { featuresOf, versionAt } from '../../../../protocol/versions.ts';
 import { type CopyComparison, notCompared } from '../../../verifier/evidence.ts';
 import { otherBuildAdvice } from '../../../verifier/other-build.ts';
@@ -44,12 +47,17 @@ import {
 import { earliestCurrentMs } from '../../http/catch-up.ts';
 import { nullIfCode } from '../../http/error.ts';
 import { fetchProgram } from '../../jobs/named-program.ts';
+import { installingDecisions } from '../admin/decisions.ts';
 import type { TableSession } from '../session.ts';
+import {
+  concurrentCount,
+  type GatheredRecord,
+  GatheredRecords,
+  gatherWriters,
+} from './audit-writers.ts';
 import { type ChangedRows, editedRows } from './changed-rows.ts';
 import { wrongAnswer } from './read.ts';
 
-/** Number of receipts that are fetched concurrently. */
-const concurrentCount = 8;
 /** Rows are looked up for this many edits, because each can take many pages. */
 const explainedEditCountMax = 8;
 /** This many programs are downloaded to read their release, because each has a megabyte or more. */
@@ -113,8 +121,12 @@ export async function auditTable(
   if (head === null) throw wrongAnswer('a proof that is not about this table');
   const summary = await latestEras(session, table, headProof, saved?.eras);
   const start = { head, since, eras: summary?.eras ?? null };
-  const { found, withheld } = await gatherRecords(session, table, start, saved?.records);
+  const known = new GatheredRecords();
+  const missing = await gatherRecords(session, table, start, known, saved?.records);
+  await gatherWriters(session, table, start, known);
+  const found = known.sorted();
   const records = found.map(({ record }) => record);
+  const withheld = missing ?? withheldFromJournal({ ...start, records });
   const chosen = options.programs ?? (saved?.programs.length ? saved.programs : undefined);
   const evidence = issueTableHistory({
     since,
@@ -122,6 +134,8 @@ export async function auditTable(
     head: headProof,
     records: found.map(({ proof }) => proof),
     ...(summary && { eras: summary.proof }),
+    orders: found.flatMap(({ orders = [] }) => orders),
+    decisions: await gatherDecisions(session, table, { ...start, records }, saved?.decisions),
   });
   const audit = auditTableHistory(evidence, trust, { ...options, nowMs: Date.now(), notBeforeMs });
   if (audit.history === null) throw new TableError(audit.code!, audit.findings[0]!.because);
@@ -152,6 +166,36 @@ export async function auditTable(
     trust,
   );
   return { report, edits, evidence };
+}
+
+/** The number of the record before the audited ones, if the journal has those but not this one. */
+export function withheldFromJournal({ head, since, records }: ClaimedHistory): number | null {
+  const at = records.findIndex(({ version }) => version >= since);
+  const first = records[at];
+  if (since === 0 || first?.version !== since) return null;
+  const isInJournal = first.number > 0 && first.number < head.transitions - transitionCountMax;
+  return isInJournal && records[at - 1]?.number !== first.number - 1 ? first.number - 1 : null;
+}
+
+/** Leaves out what the verifier would refuse, such as the approval of an owner whom no record shows. */
+async function gatherDecisions(
+  session: TableSession,
+  table: Uint8Array,
+  history: ClaimedHistory,
+  saved: readonly Uint8Array[] = [],
+): Promise<readonly Uint8Array[]> {
+  const changes = programChanges(history);
+  if (changes.length === 0) return [];
+  const programs = changes.map(({ program }) => program);
+  const all = [
+    ...saved.flatMap((bytes) => readDecision(bytes, table, session) ?? []),
+    ...(await installingDecisions(session, table, programs)),
+  ];
+  const texts = new Set(all.filter(approvalTest(history, changes)).map(({ bytes }) => hex(bytes)));
+  return [...texts]
+    .slice(0, historyLimits.decisions)
+    .sort()
+    .map((text) => unhex(text)!);
 }
 
 /** For each program that is not allowed, the release with which the reader's source may build it. */
@@ -249,23 +293,33 @@ function readSaved(bytes: Uint8Array, table: Uint8Array, since: number | undefin
   const file = tryDecode(tableHistoryCodec, bytes) ?? refuse('is not a readable table audit');
   if (claimedHead(file.head, table) === null) refuse('is the audit of another table');
   if (file.since !== (since ?? file.since)) refuse(`starts at version ${file.since}, not ${since}`);
-  const records = file.records.map((proof) => claimedRecord(proof) ?? refuse('is damaged'));
+  const orders = new Map<number, Uint8Array[]>();
+  for (const proof of file.orders ?? []) {
+    const value = claimedEntry(proof)?.value;
+    const entry = value && tryDecode(orderEntryCodec, value);
+    const { number } = entry?.kind === 'ended' ? entry.record : refuse('is damaged');
+    orders.set(number, [...(orders.get(number) ?? []), proof]);
+  }
+  const records = file.records
+    .map((proof) => claimedRecord(proof) ?? refuse('is damaged'))
+    .map((one) => ({ ...one, orders: orders.get(one.record.number) }));
   return { ...file, records, timeMs: claimedEntry(file.head)!.final.timeMs };
 }
 
 /**
- * Walks back from the head to the record that made `since`. `withheld` is the number of a record that
- * the node did not provide, although the state at the head had it.
+ * Walks back from the head to the record that made `since`. Returns the number of a record that the node did
+ * not provide, although the state at the head had it.
  *
- * Records add only their writers to what the eras prove. So the walk ends within the eras if the list of
- * writers cannot be complete: at a group, or if the history is longer than the state's records.
+ * Records add only their writers to what the eras prove. So the walk ends within the eras if the state's records
+ * cannot name all writers: at a group, or if the history is longer than they are. `gatherWriters` goes on.
  */
 async function gatherRecords(
   { ask }: TableSession,
   table: Uint8Array,
   start: Omit<ClaimedHistory, 'records'>,
-  saved: readonly ClaimedRecord[] = [],
-): Promise<{ readonly found: readonly ClaimedRecord[]; readonly withheld: number | null }> {
+  known: GatheredRecords,
+  saved: readonly GatheredRecord[] = [],
+): Promise<number | null> {
   const { head, since, eras } = start;
   const { transitions } = head;
   const isLong = head.version - since > transitionCountMax;
@@ -276,13 +330,11 @@ async function gatherRecords(
   );
   const erasSuffice = (record: TransitionRecord): boolean =>
     record.number < (eras?.next ?? 0) && (isLong || isGroup(record)) && hasEra(eras, savedVersion);
-  const known = new Map<number, ClaimedRecord>();
-  // Leave room for the proofs of the head and the eras, and for the framing.
-  let bytesLeft = historyLimits.bytes - 3 * stateProofBytesMax;
-  const keep = (one: ClaimedRecord): void => {
-    if (!known.has(one.record.number)) bytesLeft -= one.proof.length;
-    known.set(one.record.number, one);
-    if (bytesLeft < 0 || known.size > historyLimits.records)
+  // A saved file that writers have filled can still be continued, as long as the eras cover the new versions.
+  const keep = (one: GatheredRecord): void => {
+    const { number, version, outcome } = one.record;
+    const isKept = known.get(number) !== undefined || known.add(one);
+    if (!isKept && outcome.kind === 'done' && !hasEra(eras, version + 1))
       throw new TableError('TABLE_AUDIT_FILE', 'the history is too long for one audit');
   };
   const fetch = async (number: number): Promise<ClaimedRecord | null> => {
@@ -309,7 +361,7 @@ async function gatherRecords(
     }
   }
   // The report also shows the root of `since`, and the rows of the first edits.
-  const records = [...known.values()].map(({ record }) => record);
+  const records = known.sorted().map(({ record }) => record);
   const made = new Set(auditedRecords({ records, since }).map(({ version }) => version + 1));
   for (const version of new Set([since + 1, ...firstEdits({ ...start, records })])) {
     if (made.has(version) || !hasEra(eras, version)) continue;
@@ -317,5 +369,5 @@ async function gatherRecords(
     const one = view && view.number < transitions && (await fetch(view.number));
     if (one) keep(one);
   }
-  return { found: [...known.values()].sort((a, b) => a.record.number - b.record.number), withheld };
+  return withheld;
 }
