@@ -46,7 +46,7 @@ const firstWords: readonly FirstWord[] = [
   },
   {
     word: 'account',
-    summary: 'Create account keys, show balances, and send tokens.',
+    summary: 'Create and name account keys, show balances, and send tokens.',
     load: async () => (await import('./account/account.ts')).accountCommands,
   },
   {

@@ -75,7 +75,10 @@ describe('release-0.4', () => {
   });
 
   test('counts the pending approval for its change, and for no other', () => {
-    expect(codeOf(is.otherChange!)).toBe('TABLE_APPROVAL_PENDING');
+    expect(dataOf(is.otherChange!)).toMatchObject({
+      approvalPending: true,
+      pending: [{ needed: 1 }, { needed: 1 }],
+    });
     const { writers, control } = dataOf(was.approval!);
     expect(dataOf(is.approval!)).toMatchObject({ writers, control, approvals: [] });
   });

@@ -77,7 +77,7 @@ describe.skipIf(lacksAgent)('with a real agent', () => {
     expect((await run(`table get bank b ${asOwner}`)).out).toContain('"cents":30');
 
     const change = `table configure ${owner}/bank --writers anybody`;
-    expect((await run(`${change} --account dev1`, 5)).err).toContain('TABLE_APPROVAL_PENDING');
+    expect((await run(`${change} --account dev1`)).out).toContain('approval 1 of 2');
     expect((await run(`${change} ${asOwner}`)).out).toMatch(/writers +anybody/);
   });
 

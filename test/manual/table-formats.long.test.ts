@@ -44,7 +44,7 @@ test.skipIf(chromiumPath === null)(
       `anwansi table create joint ${rows} --table-format 1 --owners dev0 dev1 --threshold 2`,
     );
     const address = created.out.trim();
-    await terminal.run('anwansi table convert joint', 5);
+    await terminal.run('anwansi table convert joint');
     // A clone builds the page on its first request.
     await until(
       'it is built',

@@ -60,7 +60,7 @@ test('a changed definition is deployed, and its rows are migrated', async () => 
 });
 
 test('partners audit, share and seal a table', async () => {
-  terminal.exitCodes = { REFUTED: 4, TABLE_APPROVAL_PENDING: 5 };
+  terminal.exitCodes = { REFUTED: 4 };
   expect(await terminal.follow('docs/guides/shared-tables.md')).toBeGreaterThanOrEqual(8);
   expect(terminal.find('--trust dev --save joint.audit').printed).toContain('VERIFIED');
   expect((await table('audit joint --since 0')).out).toMatch(

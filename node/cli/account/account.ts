@@ -1,4 +1,4 @@
-/** The commands under `account`: new, key, show, send. */
+/** The commands under `account`: new, key, name, show, send. */
 
 import { hex } from '../../../protocol/bytes.ts';
 import { shellWord } from '../../base/text.ts';
@@ -20,6 +20,7 @@ import {
   priceLimit,
   priceLimitOf,
 } from './keys.ts';
+import { accountName } from './name.ts';
 
 export const accountNew = defineCommand({
   name: 'account new',
@@ -158,4 +159,10 @@ export const accountSend = defineCommand({
     }),
 });
 
-export const accountCommands = [accountNew, accountPublicKey, accountShow, accountSend];
+export const accountCommands = [
+  accountNew,
+  accountPublicKey,
+  accountName,
+  accountShow,
+  accountSend,
+];

@@ -56,7 +56,10 @@ export async function keysIn(
  * @throws CliError USAGE, including for a key that nobody can own, since tokens sent to it would be
  * lost
  */
-export async function accountKey(text: string, genesis: Genesis): Promise<Uint8Array> {
+export async function accountKey(
+  text: string,
+  genesis: Pick<Genesis, 'seats'>,
+): Promise<Uint8Array> {
   const [, index] = /^dev(\d)$/.exec(text) ?? [];
   if (index !== undefined) {
     // The private key of a dev account is public, so on other networks anyone could take its tokens.

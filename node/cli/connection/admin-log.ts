@@ -1,8 +1,11 @@
 /** Reads and formats a node's index of administrative changes. */
 
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { AdminChangeView, AdminLogPage } from '../../api-schema/admin-log-view.ts';
 import type { ReportedFreshness } from '../../api-schema/schemas.ts';
+import { quotedName } from '../../base/text.ts';
 import type { PageOptions } from '../../client/http/http.ts';
+import { nameOf } from '../../verifier/submitters.ts';
 import { latestList, shortened } from './connect.ts';
 
 export type AdminChanges = ReportedFreshness & {
@@ -27,15 +30,24 @@ export async function readAdminChanges(
   return { verified: false, firstHeight, changes, truncated: found.length > limit, ...freshness };
 }
 
-/** The time and the account that begin a line of a log. */
-export function logPrefix(timeMs: number, account: string): string {
-  return `${new Date(timeMs).toISOString().slice(0, 19)}Z  ${shortened(account)}`;
+/** The first digits of a key, after its name in the trust file. */
+export function shortAccount(key: string, trust: Trust | null, digits = shortened(key)): string {
+  const name = nameOf(key, trust);
+  return name === null ? digits : `${quotedName(name)} ${digits}`;
 }
 
-export function adminChangeLine(change: AdminChangeView): string {
+/** The time and the account that begin a line of a log. */
+export function logPrefix(timeMs: number, account: string, trust: Trust | null): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19)}Z  ${shortAccount(account, trust)}`;
+}
+
+export function adminChangeLine(change: AdminChangeView, trust: Trust | null = null): string {
   const { height, timeMs, actor, action, details } = change;
   const fields = Object.entries(details).map(([name, one]) => ` ${name} ${JSON.stringify(one)}`);
-  return `${logPrefix(timeMs, actor)}  ${action}${fields.join(',')}  (height ${height}, unverified)`;
+  const named = fields
+    .join(',')
+    .replace(/"([\da-f]{64})"/g, (quoted, key: string) => shortAccount(key, trust, quoted));
+  return `${logPrefix(timeMs, actor, trust)}  ${action}${named}  (height ${height}, unverified)`;
 }
 
 /** Says where the changes come from, and which may be missing. */

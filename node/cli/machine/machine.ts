@@ -368,7 +368,7 @@ const log = defineCommand({
         values.limit,
       );
       output.note(adminLogNote(admin));
-      const lines = admin.changes.map(adminChangeLine);
+      const lines = admin.changes.map((one) => adminChangeLine(one));
       return [admin, ...(lines.length === 0 ? ['no indexed changes'] : lines)];
     }),
 });

@@ -3,14 +3,8 @@
 import { isValidName } from '../../../protocol/account/validator-name.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
-import {
-  type AcceptedName,
-  type Checkpoint,
-  formatTrust,
-  parseTrust,
-} from '../../../protocol/receipt/trust/trust.ts';
+import type { AcceptedName, Checkpoint } from '../../../protocol/receipt/trust/trust.ts';
 import { nativeSuite } from '../../base/crypto.ts';
-import { writeWhole } from '../../base/files.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { plainText, quotedName } from '../../base/text.ts';
 import { malformed } from '../../client/http/error.ts';
@@ -20,7 +14,7 @@ import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { readTrust } from '../verify/read-proof.ts';
+import { readNamedTrust, saveNames, trustFileOption } from '../verify/trust-names.ts';
 
 export const nodeNames = defineCommand({
   name: 'node names',
@@ -30,7 +24,7 @@ export const nodeNames = defineCommand({
     ['anwansi node names --trust trust.json --accept new', 'Then `verify` shows these names.'],
   ],
   options: {
-    trust: { kind: 'source', placeholder: 'FILE', describe: 'Your trust file (required).' },
+    trust: trustFileOption,
     accept: {
       kind: 'repeated',
       placeholder: 'new|KEY',
@@ -40,23 +34,13 @@ export const nodeNames = defineCommand({
   },
   run: async (context, values) => {
     const { output } = context;
-    const trust = await readTrust(values.trust ?? null, context);
-    if (trust?.kind !== 'checkpoint')
-      throw usageError('names are kept in a trust file', 'Give yours with --trust FILE.');
+    const trust = await readNamedTrust(values.trust, context);
     const declared = await askNode(values, context, (client) =>
       verifiedNames(client, trust, context),
     );
-    const before = trust.names ?? [];
-    const chosen = chooseNames(reviewNames(declared, before), values.accept);
+    const chosen = chooseNames(reviewNames(declared, trust.names ?? []), values.accept);
     const added = chosen.map(({ key, name, url }) => ({ key, name, url }));
-    const after = [...new Map([...before, ...added].map((one) => [one.key, one])).values()];
-    if (chosen.length > 0) {
-      const text = formatTrust({ ...trust, names: after });
-      // Never write a file that has become too large to read.
-      parseTrust(text);
-      await writeWhole(context.resolvePath(values.trust!), text);
-      output.note(`updated ${values.trust}`);
-    }
+    const after = await saveNames(values.trust!, trust, added, context);
     for (const { name, reason } of chosen)
       if (reason === null) output.note(`accepted ${quotedName(name)}`);
       else output.warn(`accepted ${quotedName(name)}, although ${reason}`);

@@ -120,7 +120,7 @@ async function showLimits(client: Client, context: Context): Promise<void> {
     `issued            ${tokensText(limits.issued)}`,
     `next motion       number ${next}, which needs ${needed} votes`,
     ...proposals.map(({ change, seats }) => `  ${seats} for \`${voteCommand(next, change)}\``),
-    ...log.changes.map(adminChangeLine),
+    ...log.changes.map((one) => adminChangeLine(one)),
   ];
   // The note advises --limit for a longer log, which this command does not have.
   if (next > 1) output.note(adminLogNote({ ...log, truncated: false }));

@@ -31,8 +31,8 @@ import {
   tableArgument as table,
   tableOptions,
   textOption,
-  withTables,
 } from './open.ts';
+import { withApproval } from './pending.ts';
 import { checkHideOptions, hiddenMessages, hideOptions } from './private-fields.ts';
 import { batchProgress } from './progress.ts';
 import { pieceSaver, refusedRequests, writeRefusals } from './refusals-file.ts';
@@ -215,7 +215,7 @@ export const tableApply = defineCommand({
       fuel: values.fuel === undefined ? undefined : BigInt(values.fuel),
       budget: values.budget === undefined ? undefined : parseTokens(values.budget, '--budget'),
     };
-    return withTables(context, values, 'write', async ({ tables, table, session }) => {
+    return withApproval(context, values, 'write', async ({ tables, table, session }) => {
       for (const file of [receiptFile, refusalsFile])
         if (file !== undefined) await checkTarget(file);
       const source = await openInputFile(values.file, values, context, 'Give a file of messages.');

@@ -6,7 +6,8 @@ import { priceLimit } from '../account/keys.ts';
 import { defineCommand } from '../frame/command.ts';
 import { buildProject } from '../program/build-project.ts';
 import { deployProgram } from './install.ts';
-import { printResult, programOf, tableArgument, tableOptions, withTables } from './open.ts';
+import { printResult, programOf, tableArgument, tableOptions } from './open.ts';
+import { withApproval } from './pending.ts';
 
 export const tableDeploy = defineCommand({
   name: 'table deploy',
@@ -36,7 +37,7 @@ export const tableDeploy = defineCommand({
           ...admittedProgram(await buildProject(context, await openProject(path))),
           name: path,
         });
-    await withTables(context, values, dryRun ? 'read' : 'write', async (opened) => {
+    await withApproval(context, values, dryRun ? 'read' : 'write', async (opened) => {
       const deployed = await deployProgram(context, opened, program, { isDryRun: dryRun });
       const summary = dryRun ? 'nothing was changed, because this is a dry run' : 'deployed';
       printResult(context, deployed, [`version ${deployed.version}: ${summary}`]);

@@ -1,19 +1,25 @@
 /** Prints the plan and the progress of an installation, for `table deploy`, `table configure` and `dev`. */
-import { ProtocolError } from '../../../protocol/errors.ts';
+
 import { blobCid, formatCid } from '../../../protocol/merkle/blob.ts';
 import { sourceOf } from '../../../protocol/receipt/job/question.ts';
+import { cidView } from '../../api-schema/table-views.ts';
 import { withoutControls } from '../../base/text.ts';
 import type { InstallOptions, InstallPlan } from '../../client/deploy/install.ts';
+import type { PendingChange } from '../../client/tables/admin/decisions.ts';
 import { programOf } from '../../client/tables/entry.ts';
 import { nullIfUnavailable } from '../../client/tables/read/read.ts';
 import type { TableSettings } from '../../client/tables/tables.ts';
 import { builtBy, claimsSameSource, releaseOf } from '../../program/build-hint.ts';
-import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
 import type { Progress } from '../frame/output.ts';
 import type { Opened } from './open.ts';
+import { pendingLines, pendingOf } from './pending.ts';
 
-export type Deployed = Omit<InstallPlan, 'head'> & { readonly version: number };
+export type Deployed = Omit<InstallPlan, 'head'> & {
+  readonly version: number;
+  /** What the owners of a shared table had approved before. Null if the node does not prove it. */
+  readonly pending: readonly PendingChange[] | null;
+};
 
 type DeployOptions = Pick<InstallOptions, 'isDryRun' | 'isDevelopment'> & {
   readonly settings?: TableSettings;
@@ -37,8 +43,10 @@ export async function deployProgram(
     const replaced =
       head.program && (await programOf(session, head.program).catch(nullIfUnavailable));
     const first = isInstalled ? [installStep(replaced?.bytes ?? null, program)] : [];
-    planned = { isInstalled, steps: [...first, ...steps] };
+    const pending = (head.control?.threshold ?? 0) > 1 ? await pendingOf(opened) : [];
+    planned = { isInstalled, steps: [...first, ...steps], pending };
     for (const step of planned.steps) output.note(`plan: ${withoutControls(step)}`);
+    notePending(output, pending ?? [], opened, head, program);
     if (isDryRun) return;
     output.writing(true);
     output.repeating(() => 'Run the command again to continue. That is always safe.');
@@ -57,9 +65,9 @@ export async function deployProgram(
   const table = opened.tables.address(opened.table);
   const isProgramOnly = settings === undefined;
   const options = { isDryRun, isDevelopment, isProgramOnly, onPlan, onProgress };
-  const version = await installProgram(session, table, { ...settings, program }, options)
-    .finally(() => display?.end())
-    .catch((error: unknown) => explainBuilds(opened, program, error));
+  const version = await installProgram(session, table, { ...settings, program }, options).finally(
+    () => display?.end(),
+  );
   return { version, ...planned };
 }
 
@@ -74,21 +82,24 @@ function installStep(installed: Uint8Array | null, program: Uint8Array): string 
   return `${step}; ${what}, from release ${builtBy(installed)} to ${builtBy(program)}, and contracts and audits that pin the old id need the new one`;
 }
 
-/** An approval names only the program's id, so owners whose builds differ cannot see why. */
-async function explainBuilds(
-  { tables, table }: Opened,
+/** Shows an owner what the others have approved. A program's id does not say why two builds differ. */
+function notePending(
+  output: Context['output'],
+  pending: readonly PendingChange[],
+  { session }: Opened,
+  head: InstallPlan['head'],
   program: Uint8Array,
-  error: unknown,
-): Promise<never> {
-  const isPending = error instanceof ProtocolError && error.code === 'TABLE_APPROVAL_PENDING';
-  if (!isPending || sourceOf(program) === null) throw error;
-  const { approvals = [] } = await tables.status(table);
-  const changes = new Set(approvals.flatMap(({ kind, id }) => (kind === 'configure' ? id : [])));
-  if (changes.size < 2) throw error;
-  throw catalogued(
-    error.code,
-    error.message,
-    `Release ${builtBy(program)} built your program, ${formatCid(blobCid(program))}. Another release builds the same ` +
-      'source to another id, so all owners must build with the same release, or give the same .wasm file.',
+): void {
+  const own = formatCid(blobCid(program));
+  const installed = head.program && cidView(head.program);
+  for (const one of pending)
+    for (const line of pendingLines(one, session.trust)) output.note(`plan: ${line}`);
+  const isOther = pending.some(
+    ({ settings }) => settings?.program && ![own, installed].includes(settings.program),
+  );
+  if (!isOther) return;
+  const advice = `. Release ${builtBy(program)} built yours. Another release builds the same source to another id, so all owners must build with the same release, or give the same .wasm file`;
+  output.warn(
+    `a pending change has another program than yours, ${own}${sourceOf(program) === null ? '' : advice}`,
   );
 }

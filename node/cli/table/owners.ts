@@ -1,11 +1,12 @@
 /** The options and the status lines for the owners of a table. */
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import { ownerCountMax } from '../../../protocol/table/encoding/change.ts';
 import type { TableView } from '../../api-schema/table-views.ts';
 import type { OwnerSettings } from '../../client/tables/admin/owners.ts';
+import { accountText } from '../../verifier/submitters.ts';
 import { controlText } from '../../verifier/tables/control-text.ts';
 import { accountKey, keyForms } from '../account/keys.ts';
-import { shortened } from '../connection/connect.ts';
 import type { OptionValues } from '../frame/command.ts';
 import { countOption } from './open.ts';
 
@@ -42,15 +43,11 @@ export async function ownerSettings(
   return { owners: keys.length > 0 ? keys : undefined, threshold, seal, bulk };
 }
 
-export function ownerLines({ owner, control, approvals = [] }: TableView): readonly string[] {
-  if (control === undefined) return [`owner    ${owner}`];
+export function ownerLines({ owner, control }: TableView, trust: Trust | null): readonly string[] {
+  if (control === undefined) return [`owner    ${accountText(owner, trust)}`];
   return [
-    `creator  ${owner}`,
-    ...control.owners.map((key) => `owner    ${key}`),
+    `creator  ${accountText(owner, trust)}`,
+    ...control.owners.map((key) => `owner    ${accountText(key, trust)}`),
     `control  ${controlText(control)}`,
-    ...approvals.map(
-      (one) =>
-        `pending  ${one.kind === 'apply' ? 'edit' : one.kind} ${shortened(one.id)}, approved by ${shortened(one.owner)} until ${new Date(one.untilMs).toJSON()}`,
-    ),
   ];
 }

@@ -2,6 +2,7 @@
 
 import { pipeline } from 'node:stream/promises';
 import { hex } from '../../../protocol/bytes.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import type { TransitionView } from '../../api-schema/table-views.ts';
 import { currentRead } from '../../client/http/latest.ts';
@@ -219,12 +220,13 @@ function logLines(
   transitions: readonly TransitionView[],
   { changes }: AdminChanges,
   isVerbose: boolean,
+  trust: Trust,
 ): readonly string[] {
   const lines = [
-    ...changes.map((one) => ({ height: one.height, text: `-  ${adminChangeLine(one)}` })),
+    ...changes.map((one) => ({ height: one.height, text: `-  ${adminChangeLine(one, trust)}` })),
     ...transitions.map((one) => ({
       height: one.endedHeight,
-      text: transitionLine(one, isVerbose),
+      text: transitionLine(one, isVerbose, trust),
     })),
   ].sort((a, b) => b.height - a.height);
   return [...(transitions.length === 0 ? ['no writes'] : []), ...lines.map(({ text }) => text)];
@@ -279,16 +281,16 @@ const log = defineCommand({
           );
         const { versionDetails } = await import('../../client/feed/one-version.ts');
         const details = await versionDetails(session, tables.address(table), values.at);
-        return printVersion(context, {
-          ...details,
-          ...(await splitOf(details.transition?.number)),
-        });
+        const split = await splitOf(details.transition?.number);
+        return printVersion(context, { ...details, ...split }, session.trust);
       }
       if (values.number !== undefined) {
         const { transition, receipt } = await tables.receipt(table, values.number);
         if (values.receipt !== undefined) await writeTarget(values.receipt, receipt);
         const data = { transitions: [transition], ...(await splitOf(values.number)) };
-        return printResult(context, data, [transitionLine(transition, context.output.verbose)]);
+        return printResult(context, data, [
+          transitionLine(transition, context.output.verbose, session.trust),
+        ]);
       }
       if (values.receipt !== undefined)
         throw usageError('--receipt is for one transition', 'Add --number N.');
@@ -302,7 +304,7 @@ const log = defineCommand({
       if (transitions.length > 0)
         context.output.note('Columns: number, time, writer, kind of write, outcome');
       context.output.detail('To see who computed one of them, add --at VERSION or --number N.');
-      const lines = logLines(transitions, admin, context.output.verbose);
+      const lines = logLines(transitions, admin, context.output.verbose, session.trust);
       printResult(context, { transitions, admin, ...freshness }, lines);
     }),
 });

@@ -1,5 +1,6 @@
 /** The command `table status`, and the lines that describe a table. */
 import { ProtocolError } from '../../../protocol/errors.ts';
+import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import {
   retentionText,
   type TableHoldingView,
@@ -13,19 +14,24 @@ import {
   stageText,
   versionText,
 } from '../../client/tables/text.ts';
-import { shortened } from '../connection/connect.ts';
+import { shortAccount } from '../connection/admin-log.ts';
 import { defineCommand } from '../frame/command.ts';
+import { readTrust } from '../verify/read-proof.ts';
 import { printResult, tableArgument as table, tableOptions, withTables } from './open.ts';
 import { ownerLines } from './owners.ts';
+import { pendingLines } from './pending.ts';
 
-export function tableLines(view: TableView): readonly string[] {
-  const { run, writers } = view;
+export function tableLines(view: TableView, trust: Trust | null): readonly string[] {
+  const { run } = view;
+  const writers = view.writers?.map((key) => shortAccount(key, trust, key)) ?? null;
   const unlisted = (view.waitingOrders ?? 0) - view.queue.filter(({ order }) => order).length;
   const requestText = (one: TableView['queue'][number]): string =>
-    one.group ? batchText(one) : `${batchText(one)} by ${shortened(one.writer)}, tag ${one.tag}`;
+    one.group
+      ? batchText(one)
+      : `${batchText(one)} by ${shortAccount(one.writer, trust)}, tag ${one.tag}`;
   return [
     `table    ${view.name}, ${view.address}`,
-    ...ownerLines(view),
+    ...ownerLines(view, trust),
     `writers  ${writers === null ? 'anybody' : [view.control ? 'the owners' : 'the owner', ...writers].join(', ')}`,
     `program  ${view.program ?? 'none'}`,
     `risk     error probability ${view.loss}, adversary ${view.adversary}`,
@@ -85,6 +91,23 @@ export const tableStatus = defineCommand({
         return null;
       });
       const holders = holdingLines(holdings ?? [], view, context.output.verbose);
-      printResult(context, { ...view, holdings }, [...tableLines(view), ...holders]);
+      // The status is not verified, so the trust file gives only the names.
+      const trust = await readTrust(values.trust ?? null, context).catch((error: Error) => {
+        context.output.warn(`accounts have no names: ${error.message}`);
+        return null;
+      });
+      const { pendingChanges } = await import('../../client/tables/admin/decisions.ts');
+      const { approvals = [], control } = view;
+      const pending = await pendingChanges(
+        session,
+        tables.address(table),
+        approvals,
+        control?.threshold ?? 0,
+      );
+      printResult(context, { ...view, holdings, pending }, [
+        ...tableLines(view, trust),
+        ...holders,
+        ...pending.flatMap((one) => pendingLines(one, trust)),
+      ]);
     }),
 });

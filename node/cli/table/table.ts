@@ -39,6 +39,7 @@ import {
   withTables,
 } from './open.ts';
 import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
+import { withApproval } from './pending.ts';
 import { tableGroupKey } from './private-fields.ts';
 import { batchProgress } from './progress.ts';
 import { tableReadCommands } from './read.ts';
@@ -222,7 +223,7 @@ const configure = defineCommand({
       );
     if (values.unchecked && program === undefined)
       throw usageError('--unchecked needs --program', 'Leave out --unchecked.');
-    return withTables(context, values, 'write', async (opened) => {
+    return withApproval(context, values, 'write', async (opened) => {
       const { tables, table, genesis } = opened;
       const before = await tables.status(table);
       const settings = {
@@ -240,7 +241,7 @@ const configure = defineCommand({
         context.output.warn(
           `--writers replaces the list. These accounts can no longer write: ${removed.join(', ')}`,
         );
-      printResult(context, view, tableLines(view));
+      printResult(context, view, tableLines(view, opened.session.trust));
     });
   },
 });
@@ -253,7 +254,7 @@ const convert = defineCommand({
   arguments: { table },
   options: { ...tableOptions, priceLimit, receipt: fileOption('Output file for the receipt.') },
   run: (context, values) =>
-    withTables(context, values, 'write', async ({ tables, table }) => {
+    withApproval(context, values, 'write', async ({ tables, table }) => {
       const { output } = context;
       if (values.receipt !== undefined) await checkTarget(values.receipt);
       const display = batchProgress(context, 'converting the table');
@@ -279,7 +280,7 @@ const cancel = defineCommand({
   arguments: { table, tag: { kind: 'text', describe: 'Tag of the batch.' } },
   options: { ...tableOptions, priceLimit },
   run: (context, values) =>
-    withTables(context, values, 'write', async ({ tables, table, genesis }) => {
+    withApproval(context, values, 'write', async ({ tables, table, genesis }) => {
       const { tag } = values;
       const { run, queue, waitingOrders = 0 } = await tables.status(table);
       const meant = [...(run === null || run.group ? [] : [run]), ...queue].filter(
@@ -308,7 +309,7 @@ const remove = defineCommand({
   arguments: { table },
   options: { ...tableOptions, priceLimit },
   run: (context, values) =>
-    withTables(context, values, 'write', async ({ tables, table }) => {
+    withApproval(context, values, 'write', async ({ tables, table }) => {
       await tables.delete(table);
       printResult(context, { address: hex(tables.address(table)) }, [`${values.table} is deleted`]);
     }),

@@ -47,7 +47,7 @@ test('shared owners approve a migration once each, and an audit sees no edit', a
   const deploy = 'deploy dev0/bank --program after.wasm';
   const { document } = await table(`${deploy} --dry-run --account dev5 --json`);
   expect(document.data.steps).toContain('move the rows of accounts into customers: 300 rows');
-  expect((await table(deploy, 5)).err).toContain('approval 1 of 2');
+  expect((await table(deploy)).out).toContain('approval 1 of 2');
   expect((await table('get bank accounts:a7')).out).toContain('"cents":7');
   await table(`${deploy} --account dev1`);
   expect((await table('get bank customers:a7')).out).toContain('{"balance":7,"branch":"north"}');
@@ -64,7 +64,7 @@ test('a program that strands rows is refused by deploy and by configure, unless 
     { code: 'TABLE_DEPLOY_REFUSED', message: expect.stringContaining(text), mayBeApplied: false },
   ]);
   expect((await table('configure bank --program before.wasm', 2)).err).toContain(text);
-  expect((await table('configure bank --program before.wasm --unchecked', 5)).err).toContain(
+  expect((await table('configure bank --program before.wasm --unchecked')).out).toContain(
     'approval 1 of 2',
   );
   await table('configure bank --unchecked --writers dev2', 2);

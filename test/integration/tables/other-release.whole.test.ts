@@ -131,9 +131,9 @@ test("a job's program is not deployed", async () => {
 test('owners whose builds differ are told to use one release', async () => {
   await anwansi('table create shared --program none --owners dev0 dev1 --threshold 2');
   const configure = 'table configure dev0/shared --program';
-  expect(await anwansi(`${configure} count`, 5)).not.toContain('same release');
-  expect(await anwansi(`${configure} count-0.8.wasm --account dev1`, 5)).toContain('Release 0.8');
-  expect(await anwansi(`${configure} count`, 5)).toContain('must build with the same release');
+  expect(await anwansi(`${configure} count`)).not.toContain('same release');
+  expect(await anwansi(`${configure} count-0.8.wasm --account dev1`)).toContain('Release 0.8');
+  expect(await anwansi(`${configure} count`)).toContain('must build with the same release');
   await anwansi(`${configure} count --account dev1`);
 });
 

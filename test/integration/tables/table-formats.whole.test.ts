@@ -104,8 +104,8 @@ test('owners approve a conversion, and its record is never shown as an edit', as
   expect(created).toMatchObject({ tableFormat: 1, separator: null, pages: 1 });
   await expectLines(
     ['table convert dev0/joint --account dev2', 2, /TABLE_NOT_OWNER/],
-    ['table convert joint', 5, /approval 1 of 2/],
-    ['table status joint', 0, /pending {2}convert.*format {3}1\n/s],
+    ['table convert joint', 0, /approval 1 of 2/],
+    ['table status joint', 0, /format {3}1\n.*pending {2}convert/s],
   );
   const { approvals } = await tables.status('joint');
   const change = { kind: 'convert', table: tables.address('joint'), tag: 7n, budget: 9n } as const;
