@@ -9,6 +9,7 @@ import type { ApiDeps } from '../../node/validator/api/dependencies.ts';
 import { searchRowChanges } from '../../node/validator/api/row-changes.ts';
 import { tableReader } from '../../node/validator/api/table-pages.ts';
 import type { NodeTables } from '../../node/validator/tables/node-tables.ts';
+import { shortened } from '../../pages/explorer/workers/call-changes.ts';
 import { type RowPosition, rowHistory } from '../../pages/explorer/workers/row-history.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
 import { transitionCountMax } from '../../protocol/ledger/tables/store.ts';
@@ -90,7 +91,7 @@ function scene(steps: readonly Step[], terms: { separator?: string } = {}) {
     const { oldest, end } = parts.at(-1)!;
     return { changes, version: oldest.version, end, requestCount: parts.length };
   };
-  return { world, table, model, take, readAll };
+  return { world, table, model, take, read, readAll };
 }
 
 // Transitions 1, 3, 6, 8 and 9 change the row. Transition 4 fails, and makes no version.
@@ -146,6 +147,22 @@ describe.each([
 test('a request lists at most ten changes', async () => {
   const { model, readAll } = scene(Array.from({ length: 12 }, (_, at) => at));
   expect(await readAll()).toMatchObject({ changes: model, requestCount: 2 });
+});
+
+test('a history is cut where its groups have enough messages to rerun, and continues there', async () => {
+  const { read } = scene(life, { separator: '/' });
+  const whole = await read();
+  expect(shortened(whole, 1), 'an edit is not run again').toBe(whole);
+  const changes = whole.changes.map((one) => ({
+    ...one,
+    transition: { ...one.transition, group: true, messages: 10 },
+  }));
+  for (const count of [1, 2, 3, 4]) {
+    const first = shortened({ ...whole, changes }, 10 * count);
+    expect(first).toMatchObject({ changes: changes.slice(0, count), end: 'limit' });
+    expect((await read(first.oldest)).changes).toEqual(whole.changes.slice(count));
+  }
+  expect(shortened({ ...whole, changes }, 50)).toEqual({ ...whole, changes });
 });
 
 test('a version that expires after the search shortens the history', async () => {

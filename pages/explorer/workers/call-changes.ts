@@ -41,20 +41,20 @@ export type CallHistory = Omit<RowHistory, 'changes'> & {
 
 type RowName = { readonly table: Uint8Array; readonly key: string };
 
-/** The latest first. */
+/** The latest first. Null if the version cannot be run again. */
 async function entriesOf(
   session: TableSession,
   deps: Parameters<typeof recordDetails>[0],
   key: string,
   net: PastChange,
-): Promise<readonly HistoryEntry[]> {
+): Promise<readonly HistoryEntry[] | null> {
   const { transition } = net;
   const { record, read } = await provedTransition(session, deps.table, transition.number);
   const calls = callsOf(read);
   if (!transition.group) return [{ ...net, call: calls[0]! }];
   const source = { ...deps.source, input: async () => read.input };
   const details = await recordDetails({ ...deps, source }, record);
-  if (details.omitted !== null) return [{ ...net, call: null }];
+  if (details.omitted !== null) return null;
   const callAt = new Map(calls.map((call) => [`${call.order}.${call.line}`, call]));
   return byCall(details)
     .changes.filter((change) => change.key === key)
@@ -67,8 +67,20 @@ async function entriesOf(
     .reverse();
 }
 
+/** Ends a history with the version at which its groups reach this many messages. The reader can continue it. */
+export function shortened(history: RowHistory, messageCountMax = rerunMessageCountMax): RowHistory {
+  let messageCount = 0;
+  for (const [at, { transition, before: value }] of history.changes.slice(0, -1).entries()) {
+    if (transition.group) messageCount += transition.messages;
+    if (messageCount < messageCountMax) continue;
+    const oldest = { version: transition.before.version, next: transition.number, value };
+    return { ...history, changes: history.changes.slice(0, at + 1), oldest, end: 'limit' };
+  }
+  return history;
+}
+
 /**
- * Lists each call that changed the row in the versions of a history. The result can end earlier than that history.
+ * Lists each call that changed the row in the versions of a history.
  * @throws TableError AUDIT_REEXECUTION, TABLE_ANSWER_WRONG
  */
 export async function callHistory(
@@ -79,19 +91,12 @@ export async function callHistory(
 ): Promise<CallHistory> {
   const { sandboxFor, close } = programLoader(session, source);
   let changes: readonly HistoryEntry[] = [];
-  let messageCount = 0;
   try {
     for (const net of history.changes) {
       const entries = await entriesOf(session, { table, source, sandboxFor }, key, net).catch(
-        (error: unknown) =>
-          isUnavailable(error) ? [{ ...net, call: null }] : Promise.reject(error),
+        (error: unknown) => (isUnavailable(error) ? null : Promise.reject(error)),
       );
-      changes = changes.concat(entries);
-      const { group, messages, number, before } = net.transition;
-      if (group) messageCount += messages;
-      if (messageCount < rerunMessageCountMax || net === history.changes.at(-1)) continue;
-      const oldest = { version: before.version, next: number, value: net.before };
-      return { ...history, changes, oldest, end: 'limit' };
+      changes = changes.concat(entries ?? { ...net, call: null });
     }
     return { ...history, changes };
   } finally {

@@ -30,7 +30,7 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
-import { byCall, callHistory } from './call-changes.ts';
+import { byCall, callHistory, shortened } from './call-changes.ts';
 import {
   type CallName,
   type ListedTransition,
@@ -163,7 +163,7 @@ const tasks = {
     const table = unhex(address)!;
     const source = nodeSource(session, table);
     const versions = await rowHistory(session, source, { table, key }, from);
-    return callHistory(session, source, { table, key }, versions);
+    return callHistory(session, source, { table, key }, shortened(versions));
   },
   messages: async ({ table: address, key, before }: MessagesName, access: NodeAccess) => {
     const session = await sessionOf(access);
