@@ -26,7 +26,7 @@ export type FillerDeps = EntryDeps & {
 };
 
 /** The result of an attempt holds for all numbers up to before `to`. */
-type Attempt = { readonly to: number; readonly isFilled: boolean };
+type FillResult = { readonly to: number; readonly isFilled: boolean };
 
 /** Stores what can be found for a record. Returns whether its entry is now complete. */
 async function complete(
@@ -56,7 +56,7 @@ async function attempt(
   table: Uint8Array,
   number: number,
   hole: Hole,
-): Promise<Attempt> {
+): Promise<FillResult> {
   const { journal, peers } = deps;
   const nextKept = async () => (await journal.nextRecord(table, number)) ?? Infinity;
   const proofs = await journal.proofs(table, number);
@@ -84,7 +84,7 @@ async function step(deps: FillerDeps, table: Uint8Array, hole: Hole): Promise<bo
   const attempts = await Promise.all(
     Array.from({ length: Math.min(stepCount, hole.to - hole.from) }, (_, at) =>
       // An error must not keep the filler at this number.
-      attempt(deps, table, hole.from + at, hole).catch((reason: unknown): Attempt => {
+      attempt(deps, table, hole.from + at, hole).catch((reason: unknown): FillResult => {
         if (!deps.signal.aborted) deps.failed(reason);
         return { to: 0, isFilled: false };
       }),
