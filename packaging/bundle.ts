@@ -147,7 +147,12 @@ function pageText(name: string, source: string, own: readonly string[]): string 
 
 /** The remedies of some codes, as source text. Only a verdict shows a meaning; an error has its message. */
 function codesOf(pattern: RegExp): string {
-  const matching = codeCatalogue.filter(({ code }) => pattern.test(code));
+  // The explorer leaves out an error's remedy if that is meant for the command line.
+  const isShown = (code: string, remedy: string): boolean =>
+    verdictPattern.test(code) || !browserRemedy(remedy).includes('`');
+  const matching = codeCatalogue.filter(
+    ({ code, remedy }) => pattern.test(code) && isShown(code, remedy),
+  );
   const codes = matching.map(({ code, meaning, remedy }) => [
     code,
     [verdictPattern.test(code) ? meaning : '', browserRemedy(remedy)],
