@@ -264,7 +264,8 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
       key: 'pay',
       message: { input: { from, to, cents } },
     });
-    const [own, other] = ['customer-10', 'customer-20'];
+    const own = 'customer-10';
+    const other = 'customer-20';
     const { value } = await tables.get(address, `accounts:${own}`);
     const { cents } = value as { readonly cents: number };
     await tables.apply(address, {

@@ -128,7 +128,8 @@ const query = (target: string, sql: string) =>
 
 function changedRows(earlier: Map<string, unknown>, later: Map<string, unknown>): Set<object> {
   const changes = [...new Set([...earlier.keys(), ...later.keys()])].map((key) => {
-    const [before = null, after = null] = [earlier.get(key), later.get(key)];
+    const before = earlier.get(key) ?? null;
+    const after = later.get(key) ?? null;
     return { op: after === null ? 'd' : before === null ? 'c' : 'u', key, before, after };
   });
   return new Set(changes.filter(({ before, after }) => !isDeepStrictEqual(before, after)));
@@ -245,9 +246,9 @@ test.each(range(rounds(4, 1)).map((at) => [firstSeed + at, at % 2 === 0 ? 4 : 7]
       ({ changes }: { changes: object[] }) => changes,
     );
     const { line } = logged.find(({ changes }: { changes: object[] }) => changes.length > 0);
-    const texts = [before, after].map((value) => (value === null ? 'none' : JSON.stringify(value)));
+    const shown = [before, after].map((value) => (value === null ? 'none' : JSON.stringify(value)));
     expect((await command('table log t --at 2')).out).toContain(
-      `\n  call 1.${line} changed ${JSON.stringify(key)}: ${texts.join(' -> ')}\n`,
+      `\n  call 1.${line} changed ${JSON.stringify(key)}: ${shown.join(' -> ')}\n`,
     );
 
     const file = join(directory, `${seed}.db`);

@@ -58,7 +58,8 @@ function serialChanges(orders: readonly TableOrder[], hasSucceeded: readonly boo
     const order = orderOfSteps([JSON.parse(line)]);
     const result = host.run(runGroup({ terms: { ...terms, root }, orders: [order] }));
     host.follow(result);
-    const [before, after] = [host.rows(root), host.rows(result.root)];
+    const before = host.rows(root);
+    const after = host.rows(result.root);
     ({ root } = result);
     const changes = [...new Set([...before.keys(), ...after.keys()])].map((key) => ({
       key,

@@ -46,7 +46,8 @@ test.each([
   expect(results).toMatchObject([{ failure: null, refused: 0 }]);
   expect(changes).toHaveLength(count);
   const rightCounts = callChanges[0]!.map((some, call) => {
-    const [old, next] = [call === 0 ? null : written(call - 1), written(call)];
+    const old = call === 0 ? null : written(call - 1);
+    const next = written(call);
     return some.filter(({ before, after }) => before === old && after === next).length;
   });
   expect(rightCounts).toEqual(new Array(callCount).fill(count));
