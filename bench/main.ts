@@ -57,6 +57,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,
   issuance: async () => (await import('./tables/issuance.ts')).issuance,
   mirror: async () => (await import('./tables/mirror.ts')).mirror,
+  mirrorSize: async () => (await import('./tables/mirror-size.ts')).mirrorSize,
   mirrorMemory: async () => (await import('./tables/mirror-memory.ts')).mirrorMemory,
   statements: async () => (await import('./tables/statements.ts')).statements,
   collections: async () => (await import('./extras/collections.ts')).collections,

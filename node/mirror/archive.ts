@@ -126,7 +126,6 @@ async function readerOf(built: BuiltVersion, tries: StoredTries): Promise<Opened
 /** A version whose root is proved. `prove` can be called for any number of rows. */
 export type ArchivedVersion = ProvableVersion & {
   readonly root: string;
-  readonly owner: string;
   readonly prove: (keys: readonly string[]) => Promise<ManyRows>;
 };
 
@@ -188,5 +187,5 @@ export async function openArchived(
   };
   // Any key will do to verify the root.
   await prove(['-']);
-  return { ...opened, root, owner, prove };
+  return { ...opened, root, prove };
 }

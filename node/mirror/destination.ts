@@ -11,11 +11,22 @@ export type MirrorDestination = {
   readonly takenPrefix: string | null;
 };
 
+const suffixes = [
+  'rows',
+  'changes',
+  'messages',
+  'versions',
+  'heads',
+  'other_writes',
+  'order_proofs',
+  'detail_gaps',
+];
+
 export function destinationOf({ address, prefix }: MirrorEntry): MirrorDestination {
   const suffix = `_${address.slice(0, 8)}`;
   return {
     prefix,
-    tables: ['rows', 'changes', 'messages', 'versions', 'heads'].map((one) => `${prefix}_${one}`),
+    tables: suffixes.map((one) => `${prefix}_${one}`),
     takenPrefix: prefix.endsWith(suffix) ? prefix.slice(0, -suffix.length) : null,
   };
 }

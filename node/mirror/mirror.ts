@@ -5,12 +5,13 @@
  * whenever the process is killed. The rows determine the root. A start therefore rebuilds the version from
  * the database, which also detects any change that the mirror did not make.
  *
- * The only evidence that is stored is one state proof for each version, and a proved head every hour.
+ * The evidence that is stored is a state proof of each version and of each order, and a proved head every hour.
  */
 
 import { sameBytes } from '../../protocol/bytes.ts';
 import { type Cid, formatCid, parseCid } from '../../protocol/merkle/cid.ts';
 import { formatOf } from '../../protocol/table/encoding/format.ts';
+import { linesOfBytes } from '../../protocol/table/row.ts';
 import { backoffMs, wait } from '../base/async.ts';
 import {
   type FeedOptions,
@@ -21,6 +22,7 @@ import {
 import { type FeedHead, type FeedSource, isGap, nodeSource } from '../client/feed/source.ts';
 import { positionAt } from '../client/feed/start.ts';
 import { messagesOf } from '../client/feed/watch.ts';
+import { idOfCall } from '../client/tables/read/prove-call.ts';
 import type { TableSession } from '../client/tables/session.ts';
 import { TableError } from '../verifier/tables/error.ts';
 import { currentLines, damaged, type MirroredVersion, rebuild, rowCount } from './archive.ts';
@@ -32,13 +34,14 @@ import {
   storedVersion,
   watchDestination,
 } from './destination.ts';
+import { OrderProofFetcher, type OrderProofs, packProofs } from './order-proofs.ts';
 import {
+  detailGaps,
   type MirrorEntry,
-  mirrorFormats,
   openEntry,
   storedText,
+  storeGap,
   storeSeparator,
-  upgradeMirror,
 } from './schema.ts';
 import { StoredReplica } from './stored-replica.ts';
 import { StoredTries } from './stored-tries.ts';
@@ -60,6 +63,8 @@ export type MirrorProgress = {
   readonly latest: number;
   /** The chain time up to which the mirror is known to be complete, if any. */
   readonly timeMs: number | null;
+  /** The version from which the mirror has the changes of each call. */
+  readonly callsSince: number;
 };
 
 export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
@@ -71,6 +76,8 @@ export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
   /** Called if an existing mirror begins after `since`. */
   readonly onLaterStart?: ((first: number) => void) | undefined;
   readonly onProgress?: ((progress: MirrorProgress) => void) | undefined;
+  /** Called with the first of consecutive groups for which the node lacks the proofs of the orders. */
+  readonly onMissingProofs?: ((version: number) => void) | undefined;
   /** Called if `once` ends while another connection keeps rows out of the SQLite file. */
   readonly onUnflushed?: (() => void) | undefined;
   /** Called if the view of a collection cannot be updated, or can mislead. */
@@ -142,7 +149,7 @@ async function follow(
   { session, table, source, database, tries, memory }: MirrorDeps,
   options: MirrorOptions,
 ): Promise<MirrorProgress> {
-  const { once, skipGaps } = options;
+  const { once, skipGaps, pause = wait } = options;
   const { head } = await source.head();
   const entry = await openEntry(database, table, head);
   const { prefix } = entry;
@@ -154,6 +161,7 @@ async function follow(
     version: entry.version,
     latest: head.version,
     timeMs: null,
+    callsSince: ((await detailGaps(database, entry)).at(-1)?.last ?? 0) + 1,
   };
   const report = async (change: Partial<MirrorProgress>): Promise<void> => {
     progress = { ...progress, ...change };
@@ -202,7 +210,12 @@ async function follow(
   };
   const snapshot = after || since === undefined ? undefined : await positionAt(source, since);
   const onHead = ({ head: { version } }: FeedHead): Promise<void> => report({ latest: version });
-  for await (const next of followFeed(session, table, source, {
+  const fetcher = new OrderProofFetcher(
+    source,
+    (ms) => pause(ms, session.signal),
+    options.onMissingProofs,
+  );
+  for await (const next of followFeed(session, table, fetcher.source, {
     after,
     snapshot,
     makeTries: (_, blobs) => new StoredReplica(tries, source, blobs),
@@ -212,13 +225,15 @@ async function follow(
     onCurrent,
   })) {
     const { version, kind, separator } = next;
+    const proofs = kind === 'orders' ? await fetcher.take(progress.latest) : [];
     await inTransaction(database, 'write', async () => {
-      await store(database, { ...entry, version: progress.version }, next);
+      await store(database, { ...entry, version: progress.version }, next, proofs);
       if (formatOf(next) === 2 && ['snapshot', 'delete', 'conversion'].includes(kind))
         await storeSeparator(database, prefix, version, separator);
     });
     memory.first ??= version;
-    await report({ version, timeMs: next.timeMs ?? progress.timeMs });
+    const callsSince = kind === 'snapshot' ? version + 1 : progress.callsSince;
+    await report({ version, timeMs: next.timeMs ?? progress.timeMs, callsSince });
     memory.failures = 0;
   }
   return progress;
@@ -269,15 +284,14 @@ async function store(
   database: MirrorDatabase,
   { address, prefix, version: last }: MirrorEntry,
   next: FeedVersion,
+  proofs: OrderProofs,
 ): Promise<void> {
   const { version, kind, timeMs, orders } = next;
-  const [moved] = await database.query<Pick<MirrorEntry, 'format'>>(
-    'update anwansi_mirrors set version = ? where address = ? and version = ? returning format',
+  const [moved] = await database.query(
+    'update anwansi_mirrors set version = ? where address = ? and version = ? returning version',
     [version, address, last],
   );
   if (moved === undefined) throw otherVersionError(await storedVersion(database, address), last);
-  const format = formatOf(next) === 1 ? moved.format : mirrorFormats.trie;
-  if (format !== moved.format) await upgradeMirror(database, prefix);
   const insert = (
     name: string,
     rows: readonly (readonly MirrorValue[])[],
@@ -293,20 +307,27 @@ async function store(
   await insert('versions', [
     [version, kind, time, writer, formatCid(next.root as Cid), next.proof],
   ]);
+  if (proofs?.length !== 0)
+    await insert('order_proofs', [[version, proofs && packProofs(proofs, next.proof!)]]);
+  if (kind === 'snapshot' && version > 0)
+    await storeGap(database, prefix, { first: Math.max(last + 1, 1), last: version, reason: kind });
   if (last < 0 && kind === 'snapshot' && database.dialect === 'sqlite')
     return storeSorted(database, prefix, next);
-  for (const chunk of chunksOf(messageRows(next, format))) await insert('messages', chunk);
+  for (const chunk of chunksOf(messageRows(next))) await insert('messages', chunk);
   if (kind === 'delete') {
     await database.query(
-      `insert into ${prefix}_changes select ?, 0, key, null from ${prefix}_rows`,
+      `insert into ${prefix}_changes select ?, 0, key, null, 0 from ${prefix}_rows`,
       [version],
     );
     await database.query(`delete from ${prefix}_rows`);
   }
+  const { lastLines, others } = callWrites(next);
+  await insert('other_writes', others);
   for (const chunk of chunksOf(next.changes)) {
-    const changes = chunk.map(
-      ({ key, after, place }) => [version, place ?? 0, storedText(key), after] as const,
-    );
+    const changes = chunk.map(({ key, after, place }) => {
+      const line = lastLines.get(place)?.get(key) ?? 0;
+      return [version, place ?? 0, storedText(key), after, line] as const;
+    });
     await insert('changes', changes);
     const values = [...new Map(changes.map(([, , key, value]) => [key, value]))];
     await insert(
@@ -336,28 +357,57 @@ async function storeSorted(
   );
   await database.query('drop table temp.unsorted');
   await database.query(
-    `insert into ${prefix}_changes select version, 0, key, value from ${prefix}_rows`,
+    `insert into ${prefix}_changes select version, 0, key, value, 0 from ${prefix}_rows`,
   );
 }
 
-function* messageRows(
-  { version, orders }: FeedVersion,
-  format: number,
-): Generator<readonly MirrorValue[]> {
+/**
+ * `_changes` has the net change of each order and row, with the line of the last call that changed the row.
+ * The *other* writes are the earlier ones, and all of those that leave a row as the order found it.
+ */
+function callWrites({ version, orders }: FeedVersion) {
+  const lastLines = new Map<number | null, ReadonlyMap<string, number>>();
+  const others: (readonly MirrorValue[])[] = [];
+  for (const { place, callChanges } of orders) {
+    const writes = (callChanges ?? []).flatMap((changes, at) =>
+      changes.map((change) => ({ ...change, line: at + 1 })),
+    );
+    const lines = new Map<string, number>();
+    for (const [key, ofRow] of Map.groupBy(writes, (write) => write.key)) {
+      if (ofRow[0]!.before !== ofRow.at(-1)!.after) lines.set(key, ofRow.pop()!.line);
+      for (const { after, line } of ofRow)
+        others.push([version, place, storedText(key), after, line]);
+    }
+    lastLines.set(place, lines);
+  }
+  return { lastLines, others };
+}
+
+function* messageRows({ version, orders }: FeedVersion): Generator<readonly MirrorValue[]> {
   for (const order of orders) {
-    const { place, writer, tag, entry, failure } = order;
-    for (const { line, key, message, refusal, cause, reply } of messagesOf(order))
+    const { place, writer, tag, entry, failure, callChanges } = order;
+    // A proof needs the exact line of each transaction, which a writer need not send in canonical form.
+    const sent = callChanges === null ? [] : linesOfBytes(order.lines!);
+    for (const { line, key, message, refusal, cause, reply } of messagesOf(order)) {
+      const name = key && storedText(key);
+      const id = entry === 'transact' ? idOfCall(message) : null;
+      const text = sent[line - 1] ?? null;
       yield [
         version,
         place,
         line,
         writer,
         tag,
-        key && storedText(key),
+        name,
         message,
         failure,
         refusal && storedText(refusal),
-        ...(format === mirrorFormats.trie ? [entry, cause, reply] : []),
+        entry,
+        cause,
+        reply,
+        id && storedText(id),
+        text === `["${name}",${message}]` ? null : text,
       ];
+    }
   }
 }

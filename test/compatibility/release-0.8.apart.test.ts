@@ -115,7 +115,12 @@ test('the saved audit continues through all three programs', async () => {
 });
 
 test('the mirror continues, and proves released versions and the latest one', async () => {
-  const { version } = await run('table mirror shop shop.db --once --api {api}');
+  const { version, callsSince } = await run('table mirror shop shop.db --once --api {api}');
+  expect(callsSince).toBe(Number(dataOf(history.at(-1)!).version) + 1);
+  const proved = await ask(
+    `table prove shop --at ${version} --position 1.1 --mirror shop.db ${trust}`,
+  );
+  expect(dataOf(proved)).toMatchObject({ version, order: 1 });
   for (const read of history) expect(changed(read, await ask(read.words))).toEqual([]);
   const readAt = (at: number) =>
     ask(`table get shop customers:ama --mirror shop.db --at ${at} ${trust}`);

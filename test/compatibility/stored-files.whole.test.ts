@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { verify } from '../../node/client/index.ts';
 import { openDatabase } from '../../node/mirror/database.ts';
-import { upgradeMirror } from '../../node/mirror/schema.ts';
+import { findEntry, upgradeMirror } from '../../node/mirror/schema.ts';
 import { examineEngine } from '../../node/sandbox/executor/engine-vectors.ts';
 import { openTableJournal } from '../../node/validator/tables/journal/journal.ts';
 import { readLeasedPages } from '../../node/validator/tables/page-store/disk.ts';
@@ -162,11 +162,13 @@ describe('release-0.5', () => {
     const messages = () =>
       database.query<{ refusal: string | null }>('select * from bank_messages');
     const before = await messages();
-    await upgradeMirror(database, 'bank');
+    await upgradeMirror(database, await findEntry(database, 'bank'));
     const added = ({ refusal }: (typeof before)[0]) => ({
       entry: 'step',
       cause: refusal && 'refused',
       reply: null,
+      id: null,
+      sent_as: null,
     });
     expect(before).not.toEqual([]);
     expect(await messages()).toEqual(before.map((one) => ({ ...one, ...added(one) })));

@@ -41,7 +41,7 @@ test.skipIf(lacksTools)('both databases of a mirror and a copy answer the querie
   const postgres = await startPostgres();
   onTestFinished(postgres.remove);
   terminal.adapt = (text) => text.replace('postgres://USER@HOST/DATABASE', postgres.url);
-  expect(await terminal.follow(guide)).toBe(5);
+  expect(await terminal.follow(guide)).toBe(8);
   for (const target of [terminal.at('shop.db'), terminal.at('shop-june.db'), postgres.url]) {
     const database = await openDatabase(target, 'write');
     onTestFinished(database.close);

@@ -7,6 +7,7 @@ import { withoutRepeats } from '../../base/text.ts';
 import type { TableSession } from '../../client/tables/session.ts';
 import type { ArchivedVersion } from '../../mirror/archive.ts';
 import type { MirrorDatabase } from '../../mirror/database.ts';
+import type { MirrorEntry } from '../../mirror/schema.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { readTrust } from '../verify/read-proof.ts';
@@ -79,28 +80,51 @@ export function databaseOpener(
   };
 }
 
+/** What the proofs in a mirror are audited with. */
+export async function mirrorTrust(
+  context: Context,
+  name: string | undefined,
+): Promise<Pick<TableSession, 'trust' | 'suite'>> {
+  const trust = await readTrust(name ?? null, context);
+  if (trust === null)
+    throw usageError(
+      '--mirror needs a trust file',
+      'Add --trust FILE, or --trust dev for a development network.',
+    );
+  return { trust, suite: (await import('../../job-host/host.ts')).fastestSuite() };
+}
+
+/** Opens the mirror of a table for reading. */
+export async function inMirror<T>(
+  context: Context,
+  mirror: string,
+  given: string,
+  work: (database: MirrorDatabase, entry: MirrorEntry) => Promise<T>,
+): Promise<T> {
+  const { findEntry } = await import('../../mirror/schema.ts');
+  const database = await databaseOpener(mirror, 'read', context)();
+  try {
+    const table = given.replace(/^[^/]+(?=\/)/, bareDigits);
+    const entry = await findEntry(database, table);
+    const result = await work(database, entry);
+    // Anyone can give a table this name.
+    if (!/^[\da-f]{64}($|\/)/i.test(table))
+      context.output.note(`the owner of this table is ${entry.owner}`);
+    return result;
+  } finally {
+    await database.close();
+  }
+}
+
 export async function archivedVersion(
   context: Context,
   mirror: string,
   values: VersionValues,
 ): Promise<ArchivedVersion> {
   const at = parseVersionOrTime(values.at);
-  const trust = await readTrust(values.trust ?? null, context);
-  if (trust === null)
-    throw usageError(
-      '--mirror needs a trust file',
-      'Add --trust FILE, or --trust dev for a development network.',
-    );
-  const [{ openArchived }, { fastestSuite }] = await Promise.all([
-    import('../../mirror/archive.ts'),
-    import('../../job-host/host.ts'),
-  ]);
-  const database = await databaseOpener(mirror, 'read', context)();
-  const table = values.table.replace(/^[^/]+(?=\/)/, bareDigits);
-  const request = { table, at, trust, suite: fastestSuite() };
-  const archived = await openArchived(database, request).finally(database.close);
-  // Anyone can give a table this name.
-  if (!/^[\da-f]{64}($|\/)/i.test(table))
-    context.output.note(`the owner of this table is ${archived.owner}`);
-  return archived;
+  const auditor = await mirrorTrust(context, values.trust);
+  const { openArchived } = await import('../../mirror/archive.ts');
+  return inMirror(context, mirror, values.table, (database, { address }) =>
+    openArchived(database, { ...auditor, table: address, at }),
+  );
 }

@@ -135,6 +135,10 @@ export const tableMirror = defineCommand({
           output.warn(
             `this mirror begins at version ${first}; for the history since version ${since}, use a new database`,
           ),
+        onMissingProofs: (version) =>
+          output.warn(
+            `the node lacks the proofs of the orders of version ${version}, and perhaps of later ones; the mirror stores their calls, but cannot prove them`,
+          ),
         onUnflushed: () =>
           output.warn(
             "another program is using the database, so its latest rows are still in its -wal file; copy it with SQLite's .backup",
@@ -143,8 +147,12 @@ export const tableMirror = defineCommand({
         onOutage: ({ message }, pauseMs) =>
           output.warn(`${message}; connecting again in ${pauseMs / 1_000} s`),
         onProgress: (progress) => {
+          const { version, timeMs, callsSince } = progress;
+          if (callsSince !== (latest?.callsSince ?? 1))
+            output.note(
+              `this mirror has the changes and the proof of each call from version ${callsSince} on`,
+            );
           latest = progress;
-          const { version, timeMs } = progress;
           const pauseMs =
             version !== shown.version || (timeMs !== null && !shown.hasLag)
               ? progressMs

@@ -39,6 +39,7 @@ import {
   withTables,
 } from './open.ts';
 import { hasOwnerOptions, ownerOptions, ownerSettings } from './owners.ts';
+import { tableHistory, tableProve } from './past-calls.ts';
 import { withApproval } from './pending.ts';
 import { tableGroupKey } from './private-fields.ts';
 import { batchProgress } from './progress.ts';
@@ -321,6 +322,8 @@ export const tableCommands = [
   tableCall,
   tableApply,
   ...tableReadCommands,
+  tableHistory,
+  tableProve,
   tableStatements,
   tableGroupKey,
   tableWatch,

@@ -171,7 +171,9 @@ describe.each(isLong && !lacksPostgres ? ['SQLite', 'PostgreSQL'] : ['SQLite'])(
     const { catchesUp } = await running(target, { since: undefined });
     await addVersion();
     await catchesUp();
-    const tables = ['rows', 'changes', 'messages', 'versions', 'heads'].map((one) => `bank_${one}`);
+    const tables = ['rows', 'changes', 'messages', 'versions', 'heads', 'detail_gaps'].map(
+      (one) => `bank_${one}`,
+    );
     await execute(
       target,
       ...tables.map((one) => `delete from ${one}`),

@@ -10,7 +10,7 @@ import { networkInterfaces } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { inTransaction, type MirrorDatabase, openDatabase } from '../../../node/mirror/database.ts';
-import { findEntry, openEntry, upgradeMirror } from '../../../node/mirror/schema.ts';
+import { findEntry, openEntry } from '../../../node/mirror/schema.ts';
 import { freePort } from '../../../node/validator/operator/dev-network.ts';
 import type { TableHead } from '../../../protocol/ledger/tables/store.ts';
 import { lacksPostgres, postgresPassword, startPostgres } from '../../support/tables/postgres.ts';
@@ -304,12 +304,11 @@ auth_file = users\npool_mode = transaction\ndefault_pool_size = 1\n`;
     expect(new Set(entries.map(({ prefix }) => prefix)).size).toBe(6);
   });
 
-  test('a mirror follows a conversion in a database that publishes all tables', async () => {
+  test('a mirror is created and upgraded in a database that publishes all tables', async () => {
     const url = newDatabase('published');
     psql(url, 'create publication everything for all tables');
     const database = await open(url);
-    const { prefix } = await startMirror(database);
-    await inTransaction(database, 'write', () => upgradeMirror(database, prefix));
-    expect(await findEntry(database, 'bank')).toMatchObject({ format: 2 });
+    await startMirror(database);
+    expect(await findEntry(database, 'bank')).toMatchObject({ format: 3 });
   });
 });

@@ -324,7 +324,7 @@ test('outcomes are flushed before the vote, and reach every node and every view'
   );
   for (const target of targets) {
     await mirror(table, target, 0);
-    expect(await query(target, 'select format from anwansi_mirrors')).toEqual([{ format: 1 }]);
+    expect(await query(target, 'select format from anwansi_mirrors')).toEqual([{ format: 3 }]);
   }
   changeTableAt(nodes[0]!, { kind: 'convert', table, tag: 1n, budget: 10n ** 6n });
   await recordAt(nodes[0]!, table, 1);

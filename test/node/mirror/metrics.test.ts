@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { serveMirrorMetrics } from '../../../node/mirror/metrics.ts';
 
 test('reports the lag in versions and in seconds', async () => {
-  let progress = { prefix: 'bank', version: 4, latest: 7, timeMs: 0 };
+  let progress = { prefix: 'bank', version: 4, latest: 7, timeMs: 0, callsSince: 1 };
   const { address, stop } = await serveMirrorMetrics(0, () => progress);
   onTestFinished(stop);
   const read = async (name: string): Promise<number> => {
