@@ -32,7 +32,7 @@ export function destinationOf({ address, prefix }: MirrorEntry): MirrorDestinati
 }
 
 /** Maps each table that exists to the number of its storage, which stays with it when it is renamed. */
-async function storageOf(
+export async function storageOf(
   database: MirrorDatabase,
   tables: readonly string[],
 ): Promise<ReadonlyMap<string, number>> {

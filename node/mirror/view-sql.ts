@@ -5,8 +5,8 @@
  * The expression of a field fails for a row that a migration has yet to rewrite, instead of giving a wrong value.
  */
 import {
-  type Collection,
   columnNamer,
+  type SqlCollection,
   sqlNameBytesMax,
   type ValueColumn,
 } from '../verifier/tables/collections.ts';
@@ -108,7 +108,7 @@ const postgres: ViewDialect = {
 };
 
 /** @see docs/reference/definition-format.md */
-function idExpressions(sql: ViewDialect, { name, ids }: Collection): readonly string[] {
+function idExpressions(sql: ViewDialect, { name, ids }: SqlCollection): readonly string[] {
   const start = name.length + 2;
   const first =
     ids.length === 1
@@ -129,7 +129,7 @@ function idExpressions(sql: ViewDialect, { name, ids }: Collection): readonly st
 
 const advice = '; finish the deployment with anwansi table deploy';
 
-function valueExpression(sql: ViewDialect, collection: Collection, column: ValueColumn): string {
+function valueExpression(sql: ViewDialect, collection: SqlCollection, column: ValueColumn): string {
   const { type, fallback } = column;
   const found = sql.field(column.field);
   const failure = sql.failure(`'the row ' || key || ' does not match the definition${advice}'`);
@@ -159,7 +159,7 @@ const indexSuffix = '_by_id';
 export function viewObjects(
   dialect: MirrorDatabase['dialect'],
   prefix: string,
-  collection: Collection,
+  collection: SqlCollection,
 ): readonly ViewObject[] {
   const sql = { sqlite, postgres }[dialect];
   const { name, ids, columns, isOpen, moveKeys } = collection;

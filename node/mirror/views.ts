@@ -12,12 +12,13 @@ import { plainText } from '../base/text.ts';
 import type { TableSession } from '../client/tables/session.ts';
 import { outlinedProgram } from '../client/typed/program-outline.ts';
 import {
-  type Collection,
   collectionsOf,
   opaqueMigrationText,
+  type SqlCollection,
 } from '../verifier/tables/collections.ts';
 import { quoted, TableError } from '../verifier/tables/error.ts';
 import { inTransaction, type MirrorDatabase } from './database.ts';
+import { storageOf } from './destination.ts';
 import { type ViewObject, viewObjects } from './view-sql.ts';
 
 /** The pauses after failures, and between two checks that find nothing wrong. */
@@ -69,14 +70,16 @@ async function markedObjects(
 export async function updateViews(
   database: MirrorDatabase,
   prefix: string,
-  collections: readonly Collection[],
+  collections: readonly SqlCollection[],
 ): Promise<readonly string[]> {
   const isPostgres = database.dialect === 'postgres';
   const earlier = await markedObjects(database, prefix);
+  // A view stays with a table that is renamed, even if another one takes its place.
+  const [storage] = (await storageOf(database, [`${prefix}_rows`])).values();
   const failures: string[] = [];
   const wanted = collections.flatMap((one) => viewObjects(database.dialect, prefix, one));
   for (const { kind, name, body } of wanted) {
-    const mark = `anwansi:${prefix}:${name}:${hex(sha256(utf8(body))).slice(0, 16)}`;
+    const mark = `anwansi:${prefix}:${name}:${hex(sha256(utf8(`${storage} ${body}`))).slice(0, 16)}`;
     const old = earlier.get(name);
     earlier.delete(name);
     if (old?.mark.includes(mark)) continue;
@@ -174,7 +177,7 @@ export class MirrorViews {
     this.#dueMs = timeMs + backoffMs(this.#failureCount || Infinity, pauseMs.first, pauseMs.most);
   }
 
-  async #collectionsAt(head: TableHead): Promise<readonly Collection[]> {
+  async #collectionsAt(head: TableHead): Promise<readonly SqlCollection[]> {
     const { session, table } = this.#deps;
     const found = separatorOf(head) === '/' ? await outlinedProgram(session, table, head) : null;
     return collectionsOf(found?.outline ?? null);

@@ -6,7 +6,12 @@ import { oneLine } from '../../base/text.ts';
 import { fits64Bits } from '../../engines/reader/cells/numbers.ts';
 import type { DeclaredFile } from '../../engines/reader/source.ts';
 import type { FileWithWarnings } from '../../engines/sql/table-reader.ts';
-import { type Collection, columnNamer, type IdColumn, opaqueMigrationText } from './collections.ts';
+import {
+  columnNamer,
+  type IdColumn,
+  opaqueMigrationText,
+  type SqlCollection,
+} from './collections.ts';
 import { quoted } from './error.ts';
 import type { InputVersion } from './input.ts';
 import { pagesOf } from './pages.ts';
@@ -41,7 +46,7 @@ function idOf(ids: readonly IdColumn[], text: string): readonly unknown[] | null
 type RowCell = readonly [column: string, value: unknown];
 
 /** Returns the function that gives the cells of a row; null for one that the definition would not store. */
-function cellReader(collection: Collection): (key: string, row: unknown) => RowCell[] | null {
+function cellReader(collection: SqlCollection): (key: string, row: unknown) => RowCell[] | null {
   const { name, ids, columns, isOpen, formerFields, filledFields } = collection;
   const declared = new Set(columns.map(({ field }) => field));
   const nameOf = columnNamer([...ids, ...columns]);
@@ -73,7 +78,7 @@ function cellReader(collection: Collection): (key: string, row: unknown) => RowC
  */
 export function collectionFile(
   version: InputVersion,
-  collection: Collection,
+  collection: SqlCollection,
   isProved: boolean,
 ): DeclaredFile & FileWithWarnings {
   const { name, ids, columns, moveKeys, hasOpaqueMigration } = collection;

@@ -19,7 +19,7 @@ export type ValueColumn = {
   readonly fallback: unknown;
 };
 
-export type Collection = {
+export type SqlCollection = {
   readonly name: string;
   readonly ids: readonly IdColumn[];
   readonly columns: readonly ValueColumn[];
@@ -69,7 +69,7 @@ function typeOf(shapes: readonly ValueShape[]): ValueColumn['type'] {
 function valueColumns(
   shape: ValueShape,
   ids: readonly IdColumn[],
-): Pick<Collection, 'columns' | 'isOpen'> {
+): Pick<SqlCollection, 'columns' | 'isOpen'> {
   if (shape.type === 'unknown') return { columns: [], isOpen: true };
   const options = optionsOf(shape);
   const objects = options.filter((one) => one.type === 'object');
@@ -91,7 +91,7 @@ function valueColumns(
   return { columns, isOpen: objects.some(({ rest }) => rest !== undefined) };
 }
 
-function collectionOf(outline: DefinitionOutline, name: string): Collection {
+function collectionOf(outline: DefinitionOutline, name: string): SqlCollection {
   const { counters = [], idParts = {}, migrations = [], shapes } = outline;
   const ids: readonly IdColumn[] = Object.hasOwn(idParts, name)
     ? idParts[name]!.map((type, at) => ({
@@ -121,7 +121,7 @@ function collectionOf(outline: DefinitionOutline, name: string): Collection {
 }
 
 /** A table's owner can put any JSON into a program. An outline that no build writes has no collections. */
-export function collectionsOf(outline: DefinitionOutline | null): readonly Collection[] {
+export function collectionsOf(outline: DefinitionOutline | null): readonly SqlCollection[] {
   try {
     return [...Object.keys(outline?.indexes ?? {}), ...(outline?.counters ?? [])]
       .filter((name) => /^[A-Za-z][A-Za-z\d]{0,31}$/.test(name))
@@ -136,8 +136,8 @@ export function collectionsOf(outline: DefinitionOutline | null): readonly Colle
 export function collectionsNamed(
   name: string,
   table: string,
-  collections: readonly Collection[],
-): readonly Collection[] {
+  collections: readonly SqlCollection[],
+): readonly SqlCollection[] {
   const dot = name.lastIndexOf('.');
   if (dot >= 0 && name.slice(0, dot).toLowerCase() !== table.toLowerCase()) return [];
   const own = name.slice(dot + 1);

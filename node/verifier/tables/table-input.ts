@@ -32,7 +32,7 @@ import {
 import type { VerifyRequest } from '../request.ts';
 import { stateParts } from '../state.ts';
 import { collectionFile } from './collection-input.ts';
-import { type Collection, collectionsNamed, collectionsOf } from './collections.ts';
+import { collectionsNamed, collectionsOf, type SqlCollection } from './collections.ts';
 import { TableError } from './error.ts';
 import {
   type InputVersion,
@@ -150,7 +150,7 @@ export async function sideFileEvidence(
 }
 
 type ReadCollections = {
-  readonly byName: ReadonlyMap<string, Collection>;
+  readonly byName: ReadonlyMap<string, SqlCollection>;
   /** Whether the program carries its outline. */
   readonly isProved: boolean;
 };
@@ -180,7 +180,7 @@ function collectionCopies(
   table: InputVersion & Pick<NetworkTable, 'label'>,
   { byName, isProved }: ReadCollections,
 ): NetworkTable['collections'] {
-  const copyOf = (one: Collection) => ({
+  const copyOf = (one: SqlCollection) => ({
     file: collectionFile(table, one, isProved),
     label: `the collection ${one.name} in ${table.label}`,
   });

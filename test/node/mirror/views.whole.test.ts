@@ -196,6 +196,7 @@ const bank = outlineOfData({
 });
 
 describe.for(['sql', 'sqlite', 'postgres'])('%s', (engine) => {
+  // It needs Debian's package postgresql.
   const it = test.skipIf(engine === 'postgres' && lacksPostgres);
 
   it('has the rows that the typed library reads', async () => {
@@ -315,6 +316,7 @@ describe('amounts that are strings of digits', () => {
     ]);
   });
 
+  // It needs Debian's package postgresql.
   test.skipIf(lacksPostgres)('need a cast in PostgreSQL', async () => {
     const query = await open('postgres', bank, cash);
     await expect(query(text)).rejects.toThrow('function sum(text) does not exist');
@@ -335,6 +337,7 @@ describe('amounts that are strings of digits', () => {
 });
 
 describe.for(['sqlite', 'postgres'])('the views of %s', (engine) => {
+  // It needs Debian's package postgresql.
   const it = test.skipIf(engine === 'postgres' && lacksPostgres);
   const shop = (fields: v.ObjectEntries, name = 'items') =>
     outlineOfData({ rows: { [name]: collection(v.object(fields)) } });
@@ -389,6 +392,15 @@ describe.for(['sqlite', 'postgres'])('the views of %s', (engine) => {
     );
     expect(await query('select id from @bonds')).toEqual([{ id: '' }]);
     expect(await query("select units from @holdings where id_1 = '\"'")).toHaveLength(1);
+  });
+
+  it('move to a table that has replaced the rows', async () => {
+    const { query, update } = await mirrorOf(engine, bank, { 'cash:a': { balance: '1' } });
+    await query('alter table @rows rename to @former');
+    await query('create table @rows as select * from @former where false');
+    expect(await query('select id from @cash'), 'the twin').toHaveLength(1);
+    expect(await update(bank)).toEqual([]);
+    expect(await query('select id from @cash')).toEqual([]);
   });
 
   it('keep hostile names as names', async () => {

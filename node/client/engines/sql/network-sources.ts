@@ -8,9 +8,9 @@ import { invalidOptions } from '../../../program/job-error.ts';
 import { carriedOutline } from '../../../program/outline-section.ts';
 import { collectionFile } from '../../../verifier/tables/collection-input.ts';
 import {
-  type Collection,
   collectionsNamed,
   collectionsOf,
+  type SqlCollection,
 } from '../../../verifier/tables/collections.ts';
 import { hasNoRows, versionText } from '../../../verifier/tables/input.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
@@ -35,7 +35,7 @@ export type NetworkRequest = {
 };
 
 type DefinedTable = InputTable & {
-  readonly collections: readonly Collection[];
+  readonly collections: readonly SqlCollection[];
   /** Absent if the table has no definition. */
   readonly definition?: { readonly program: Uint8Array; readonly described: Uint8Array };
 };
