@@ -187,10 +187,12 @@ function tableDocument(proved: NonNullable<TableFields['proved']>): JsonFields {
 }
 
 function callDocument(words: CallWords): JsonFields {
-  const [input, signed, result] = [words.input, words.signed, words.result].map((text) =>
-    parseJson(text ?? 'null'),
-  );
-  return { ...words, input, signed, result };
+  return {
+    ...words,
+    input: parseJson(words.input ?? 'null'),
+    signed: parseJson(words.signed ?? 'null'),
+    result: parseJson(words.result ?? 'null'),
+  };
 }
 
 function answerDocument({ message, program, ...answer }: ProvedAnswer): JsonFields {

@@ -79,7 +79,11 @@ export function useWorkspace() {
       expect(otherRowCount(proof, provedCount), 'the refusal had a cause').toBeGreaterThan(0);
     }
     const context = `${was.words.join(' ')}: ${JSON.stringify(is.documents.at(-1)!.errors)}`;
-    expect([is.exitCode, codeOf(is)], context).toEqual([was.exitCode, codeOf(was)]);
+    // The changelog of 0.9 says that a recorded approval is no longer an error.
+    const isPending = codeOf(was) === 'TABLE_APPROVAL_PENDING';
+    const expected = isPending ? [0, undefined] : [was.exitCode, codeOf(was)];
+    expect([is.exitCode, codeOf(is)], context).toEqual(expected);
+    if (isPending) expect(dataOf(is), context).toMatchObject({ approvalPending: true });
     return is;
   }
 
