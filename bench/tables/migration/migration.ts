@@ -7,7 +7,9 @@ import { buildProgram } from '../../../node/authoring/build.ts';
 import { poll } from '../../../node/base/async.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../node/base/temporary.ts';
 import { createClient, openTable, openTables } from '../../../node/client/index.ts';
+import { TableError } from '../../../node/verifier/tables/error.ts';
 import { assert } from '../../../protocol/assert.ts';
+import { nullIfError } from '../../../protocol/errors.ts';
 import { packageRoot, script } from '../../../test/support/cli/anwansi-process.ts';
 import type { Benchmark } from '../../support/benchmark.ts';
 import { startValidators } from '../../support/checkout.ts';
@@ -21,7 +23,7 @@ const rowCount = Number(process.env.BENCH_ROWS ?? 100_000);
 const payerCount = 10;
 const quietMs = 10_000;
 /** The first command is killed when a third of these rows have moved. */
-const sampledCount = 30;
+const sampledCount = 12;
 
 function build(entry: string): Promise<Uint8Array> {
   const sources = [import.meta.dirname] as const;
@@ -76,9 +78,11 @@ async function measure(cleanup: (() => unknown)[]) {
     const exit = once(first, 'exit');
     cleanup.push(() => first.kill('SIGKILL'));
     const keys = Array.from({ length: sampledCount }, (_, at) => `customers:${at}`);
+    // A key is unclear until its row has moved.
+    const read = (key: string) =>
+      tables.get('bank', key).catch(nullIfError(TableError, 'TABLE_KEY_UNCLEAR'));
     const hasBegun = async () => {
-      const { rows } = await tables.getMany('bank', keys);
-      const moved = rows.filter(({ value }) => value !== null).length;
+      const moved = (await Promise.all(keys.map(read))).filter((row) => row?.value).length;
       return 3 * moved >= sampledCount || first.exitCode !== null || undefined;
     };
     await poll(hasBegun, { intervalMs: 1_000, timeoutMs: 600_000 });
