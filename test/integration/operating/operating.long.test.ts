@@ -1,4 +1,4 @@
-// Goal: every command in docs/operating/first-network.md and joining-and-leaving.md works as described.
+// Goal: the network of docs/guides/consortium.md, and every command of joining-and-leaving.md, work across computers.
 // Method: give each computer a network namespace and a home folder, and run the shell blocks of the pages
 // through the real command line.
 // Needs: namespaces
@@ -13,11 +13,23 @@ import {
   type Started,
   startAnwansi,
 } from '../../support/cli/anwansi-process.ts';
-import { blocksOf, commandsOf, parseCommands, wordsOf } from '../../support/manual/page.ts';
+import {
+  blocksOf,
+  codeBlock,
+  commandsOf,
+  parseCommands,
+  wordsOf,
+} from '../../support/manual/page.ts';
 import { layCable } from '../../support/network/namespaces.ts';
 
+const blocks = blocksOf('docs/guides/consortium.md');
+/** The guide's own test follows the rest, on one computer. */
+const setup = blocks.slice(
+  0,
+  blocks.findIndex(({ text }) => text.startsWith('export ')),
+);
 /** The label of a block names its computers, and says whether its command keeps running. */
-const steps = blocksOf('docs/operating/first-network.md').flatMap(({ language, label, text }) => {
+const steps = setup.flatMap(({ language, label, text }) => {
   const [machines = '', running] = language === 'sh' ? label.split(' ') : [];
   return [...machines].flatMap((machine) =>
     parseCommands(text).map(({ text: line }) => ({ machine, running, line })),
@@ -69,24 +81,25 @@ afterAll(async () => {
 
 // Network namespaces need root and iproute2.
 describe.skipIf(!cable.real)('the manual', () => {
-  /** The output of each command, by its computer and its first two words. */
+  /** The output of each command, by its computer and its first two words, or the key file that it creates. */
   const shown: Record<string, Record<string, string>> = {};
 
   test('sets up a first network', async () => {
     for (const machine of 'abcdef') mkdirSync(path(machine));
-    writeFileSync(path('b/payroll.csv'), 'dept,pay\nsales,10\nsales,20\n');
+    const keyOf = (machine: string, kind: string): string =>
+      shown[`${machine.toLowerCase()} ${kind === 'KEY' ? 'jobs' : 'owner'}.key`]!.key!;
     for (const { machine, running, line } of steps) {
-      const command = wordsOf(line, path()).slice(0, 2).join(' ');
-      const owned = line.replace('OWNER', () => shown[`${machine} account new`]!.key!);
+      const filled = line
+        .replace('OWN_OWNER', `OWNER_${machine}`)
+        .replace(/(KEY|OWNER)_(\w)/g, (_, kind, one) => keyOf(one, kind));
+      const words = wordsOf(filled, path());
+      const command = line.includes('account new') ? words.at(-1) : words.slice(0, 2).join(' ');
       if (running) await start(machine, line);
-      else if (command !== 'genesis new') shown[`${machine} ${command}`] = await on(machine, owned);
+      else if (command !== 'genesis new')
+        shown[`${machine} ${command}`] = await on(machine, filled);
       else {
         for (const one of 'abcd')
           copyFileSync(shown[`${one} node init`]!.validator!, path(`a/${one}.json`));
-        const filled = line.replace(
-          /KEY_(\w)/g,
-          (_, one) => shown[`${one.toLowerCase()} account new`]!.key!,
-        );
         await on(machine, `${filled} --epoch 8s`);
         for (const one of 'bcdef')
           for (const file of ['genesis.cbor', 'trust.json'])
@@ -95,15 +108,26 @@ describe.skipIf(!cable.real)('the manual', () => {
     }
     expect([...nodes.keys()]).toEqual([...'abcd']);
     const { seats }: EpochView = (await on('a', 'anwansi node status')).epoch;
-    expect(seats.map(({ owner }) => owner)).toEqual(
-      [...'abcd'].map((one) => shown[`${one} account new`]!.key),
-    );
-    expect(shown['b job forget']).toMatchObject({ confirmed: true });
-    expect(shown['b verify pay.receipt']).toMatchObject({ verdict: 'verified' });
+    expect(seats.map(({ owner }) => owner)).toEqual([...'abcd'].map((one) => keyOf(one, 'OWNER')));
+  });
+
+  test('runs a query, deletes its data, and proves an entry of the state', async () => {
+    writeFileSync(path('b/payroll.csv'), 'dept,pay\nsales,10\nsales,20\n');
+    const query = `"select dept, avg(pay) from 'payroll.csv' group by 1"`;
+    await on('b', `anwansi sql ${query} --key-file jobs.key --receipt pay.receipt`);
+    await on('b', 'anwansi node duties');
+    const forget = codeBlock('docs/operating/deleting-data.md', 'sh', 'job forget');
+    expect(await on('b', forget)).toMatchObject({ confirmed: true });
+    await on('b', 'anwansi state get open --proof open.proof');
+    for (const file of ['pay.receipt', 'open.proof'])
+      expect(await on('b', `anwansi verify ${file} --trust trust.json`)).toMatchObject({
+        verdict: 'verified',
+      });
   });
 
   test('shares a file with another computer', async () => {
-    await on('a', `anwansi data get ${shown['c data put']!.cid} --out got.json`);
+    const { cid } = await on('c', 'anwansi data put trust.json');
+    await on('a', `anwansi data get ${cid} --out got.json`);
     expect(readFileSync(path('a/got.json'))).toEqual(readFileSync(path('c/trust.json')));
   });
 
