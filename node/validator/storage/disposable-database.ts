@@ -1,20 +1,30 @@
-/** A LevelDB database that a node can do without. If it is damaged, it is replaced by an empty one. */
+/** A LevelDB database that a node can do without. If it is damaged, it is replaced by an empty one, or by its readable rows. */
 import { existsSync } from 'node:fs';
+import { appendFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { ClassicLevel, type DatabaseOptions } from 'classic-level';
 import { mark } from '../../../protocol/assert.ts';
 import { makeFolder } from '../../base/folders.ts';
 import { isCorrupt } from './error.ts';
+import { defaultCheckedBytes } from './level.ts';
 import { withVerifiedTables } from './level-tables.ts';
 
 export type DisposableOptions<Bytes> = {
   /** Created at the first `open`. Its subfolders are never touched. */
   readonly directory: string;
   readonly level: DatabaseOptions<Bytes, Bytes>;
-  /** Only the newest files up to this size are verified before it opens. Default: all. */
-  readonly checkedBytesMax?: number;
-  /** Called after the database was deleted, to make the owner's other data agree with it. */
+  /** For a large database that may be the only copy: damage loses only the unreadable rows. The owner checks each value. */
+  readonly isSalvaged?: boolean | undefined;
+  /** Called after the database was deleted or salvaged, to make the owner's other data agree with it. */
   readonly discarded: () => Promise<void>;
 };
+
+/** LevelDB rebuilds its list of files, including CURRENT, from the rows that it can read. */
+async function salvage(directory: string): Promise<void> {
+  await appendFile(join(directory, 'CURRENT'), '');
+  const check = { toleratesRows: true, needsLog: false, bytesMax: Infinity };
+  await withVerifiedTables(directory, check, () => ClassicLevel.repair(directory));
+}
 
 /** The caller runs `open`, `repairing` and `close` one at a time, and holds the lock of `store/`. */
 export class DisposableDatabase<Bytes extends Uint8Array> {
@@ -33,9 +43,10 @@ export class DisposableDatabase<Bytes extends Uint8Array> {
 
   async open(): Promise<ClassicLevel<Bytes, Bytes>> {
     if (this.current !== null) return this.current;
-    const { directory, level, checkedBytesMax: bytesMax = Infinity } = this.#options;
+    const { directory, level, isSalvaged = false } = this.#options;
     await makeFolder(directory, 0o700);
-    const check = { toleratesRows: false, needsLog: false, bytesMax };
+    const bytesMax = isSalvaged ? defaultCheckedBytes : Infinity;
+    const check = { toleratesRows: isSalvaged, needsLog: false, bytesMax };
     this.current = await withVerifiedTables(directory, check, async () => {
       const database = new ClassicLevel<Bytes, Bytes>(directory, level);
       await database.open();
@@ -45,8 +56,8 @@ export class DisposableDatabase<Bytes extends Uint8Array> {
   }
 
   /**
-   * Runs `work`. If it finds damage, discards the database and runs it once more. Any other failure,
-   * such as a full disk, deletes nothing.
+   * Runs `work`. If it finds damage, discards or salvages the database and runs it once more. Any other
+   * failure, such as a full disk, deletes nothing.
    * @see spec/protocol/storage.md B40
    */
   async repairing<T>(work: () => Promise<T>): Promise<T> {
@@ -57,8 +68,9 @@ export class DisposableDatabase<Bytes extends Uint8Array> {
     }
     mark('B40');
     await this.close();
-    await ClassicLevel.destroy(this.#options.directory);
-    await this.#options.discarded();
+    const { directory, isSalvaged, discarded } = this.#options;
+    await (isSalvaged ? salvage(directory) : ClassicLevel.destroy(directory));
+    await discarded();
     return work();
   }
 

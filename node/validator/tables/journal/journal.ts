@@ -13,7 +13,8 @@
  * their entries from `entries.ts`.
  *
  * Nothing here is flushed. A reader verifies what it gets, and another node can stand in for lost entries.
- * So a read that fails returns null, and a damaged database is discarded.
+ * So a read that fails returns null, and a damaged database is discarded. An archive may have the only copy, so
+ * it keeps every entry that is still intact.
  */
 import { hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -41,24 +42,18 @@ import { nullIfMissing } from '../../../base/system-error.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { DisposableDatabase } from '../../storage/disposable-database.ts';
 import { disposableFailure, StorageError } from '../../storage/error.ts';
-import { defaultCheckedBytes } from '../../storage/level.ts';
 import { type Hole, markRange } from './holes.ts';
+import {
+  dropDamagedEntries,
+  type EntryKey,
+  entryKeyOf,
+  keyOf,
+  matches,
+  type Series,
+  series,
+} from './keys.ts';
 
 export const journalMs = 7 * 86_400_000;
-/**
- * The first byte of a key. The table follows, and for an entry its number, time, size and checksum. A program has
- * the hash of its id in place of a table. Only releases up to 0.8 wrote holes as entries.
- */
-const series = {
-  summary: 0,
-  record: 1,
-  batch: 2,
-  hole: 3,
-  orders: 4,
-  program: 5,
-  call: 6,
-} as const;
-type Series = Exclude<keyof typeof series, 'summary' | 'call'>;
 /** The order of the calls with one id in the index, so that no number of repeats or refusals hides one that was applied. */
 const callRanks = { applied: 0, repeated: 1, refused: 2 } as const;
 /** The number of entries of a series that one write removes. */
@@ -106,14 +101,6 @@ const emptySummary: JournalSummary = {
   deletedBefore: 0,
 };
 
-type EntryKey = {
-  readonly key: Buffer;
-  readonly number: number;
-  readonly timeMs: number;
-  readonly bytes: number;
-  /** The CRC-32 of a record's value or a batch's file. Release 0.5 wrote none. */
-  readonly checksum: number | null;
-};
 type EntryPlace = Pick<EntryKey, 'number' | 'timeMs'>;
 type StoredEntry = EntryKey & { readonly value: Buffer };
 /** A key and its new value, or null to remove the entry. */
@@ -173,7 +160,7 @@ export type TableJournalOptions = {
   /** The retention time of uploaded batches, if there is one. */
   readonly batchMs?: number | undefined;
   readonly blobs: Pick<Blobs, 'claim' | 'release' | 'size'>;
-  /** Called with the table whose damaged batch has become a hole, or with null if all entries are lost. */
+  /** Called with the table whose damaged batch has become a hole, or with null if the database was damaged. */
   readonly damaged?: (table: Uint8Array | null) => void;
   /** Gets the error of a read that has returned null instead. */
   readonly failed?: (reason: unknown) => void;
@@ -186,27 +173,11 @@ export function recordOfReceipt(receipt: Uint8Array): TransitionRecord {
   );
 }
 
-function keyOf(kind: keyof typeof series, table: Hex, ...numbers: readonly number[]): Buffer {
-  const fields = numbers.map((number) => number.toString(16).padStart(14, '0'));
-  return Buffer.from(`0${series[kind]}${table}${fields.join('')}`, 'hex');
-}
-
 const programName = (cid: Uint8Array): Hex => hash('sha256', cid) as Hex;
 
 /** The start of the keys of an id. A rank and a number follow. Ids with the same hash only add candidates. */
 function callPrefix(table: Hex, id: string): Hex {
   return `${table}${hash('sha256', id).slice(0, 16)}` as Hex;
-}
-
-function entryKeyOf(key: Buffer): EntryKey {
-  const field = (at: number): number =>
-    Number.parseInt(key.toString('hex', 33 + 7 * at, 40 + 7 * at), 16);
-  const checksum = Number.isNaN(field(3)) ? null : field(3);
-  return { key, number: field(0), timeMs: field(1), bytes: field(2), checksum };
-}
-
-function matches({ checksum }: EntryKey, content: Uint8Array): boolean {
-  return checksum === null || checksum === crc32(content);
 }
 
 /** A shorter input takes less time to compress than to hand to another thread. */
@@ -255,7 +226,7 @@ function archivedOf(
 
 /** The database, and the summary of each table in memory, which pins the table's programs. */
 function journalDisk(options: TableJournalOptions) {
-  const { directory, blobs } = options;
+  const { directory, blobs, isArchive } = options;
   const summaries = new Map<Hex, JournalSummary>();
   const { exclusive, settled } = turns();
   let totalBytes = 0;
@@ -270,21 +241,21 @@ function journalDisk(options: TableJournalOptions) {
     totalBytes += summary.bytes - (before?.bytes ?? 0);
     summaries.set(table, summary);
   };
-  /** A crash, or damage to the database, can leave batches that nothing else would ever delete. */
+  /** A crash, or damage to the database, can leave batches that nothing else would delete. An archive needs them. */
   const removeUnlistedBatches = async (): Promise<void> => {
-    const tables = await namesInFolder(join(directory, 'batches'));
+    const tables = isArchive ? [] : await namesInFolder(join(directory, 'batches'));
     for (const table of tables as Hex[])
       if (!summaries.has(table)) await rm(batchPath(table), { recursive: true, force: true });
   };
-  const database = new DisposableDatabase<Buffer>({
+  const database: DisposableDatabase<Buffer> = new DisposableDatabase({
     directory,
     level: { keyEncoding: 'buffer', valueEncoding: 'buffer' },
-    checkedBytesMax: options.isArchive ? defaultCheckedBytes : Infinity,
+    isSalvaged: isArchive,
     discarded: async () => {
       for (const table of summaries.keys()) note(table, emptySummary);
       summaries.clear();
+      await (isArchive ? dropDamagedEntries(database).then(load) : removeUnlistedBatches());
       options.damaged?.(null);
-      await removeUnlistedBatches();
     },
   });
   const inTurn = <T>(action: 'open' | 'read' | 'write', work: () => Promise<T>): Promise<T> =>

@@ -17,7 +17,7 @@ const expiryPauseMs = 600_000;
 export type JournalWriter = {
   /** Call this for each table that a final block has changed. */
   readonly look: (table: Uint8Array) => void;
-  /** Call this at the start, and when the journal has lost an input of the table. Null means that it has lost all. */
+  /** Call this at the start, and when the journal has lost an input of the table. Null means that it was damaged. */
   readonly fill: (table: Uint8Array | null) => void;
   /** Call this after each final block. */
   readonly tick: () => void;
@@ -85,8 +85,11 @@ export function startJournalWriter(deps: FillerDeps): JournalWriter {
   return {
     look: (table) => work.add(hex(table)),
     fill: (table) => {
-      if (table !== null) filler.add(hex(table));
-      else if (journal.isArchive) for (const name of createdHeights.keys()) work.add(name);
+      if (table !== null) return filler.add(hex(table));
+      for (const name of journal.isArchive ? createdHeights.keys() : []) {
+        work.add(name);
+        filler.add(name);
+      }
     },
     tick: () => {
       const { timeMs } = final().chain.header;

@@ -193,3 +193,50 @@ test.each([true, false])(
     expect(outcome).toBe(durable ? 'STORE_CORRUPT' : 1);
   },
 );
+
+test('damage costs an archive at most the entries of one file, and makes a hole', async () => {
+  const table = hash('dev', 'table');
+  const receiptOf = (number: number) =>
+    concatBytes(...[0, 1, 2, 3].map((part) => hash('dev', `${number} ${part}`)));
+  const open = (directory: string, isArchive = true) =>
+    openTableJournal({ directory, bytesMax: Infinity, isArchive, blobs });
+  const directory = newFolder();
+  // Each start moves the log into a table.
+  for (const first of [0, 50, 100]) {
+    const journal = await open(directory);
+    for (let number = first; number < first + 50; number++) {
+      const entry = { number, timeMs: 1, input: null, isUpload: false, program: null };
+      await journal.add(table, { ...entry, receipt: receiptOf(number) });
+    }
+    await journal.close();
+  }
+  const after = async (damage: (file: string) => void, isArchive = true) => {
+    const copy = newFolder();
+    fs.cpSync(directory, copy, { recursive: true });
+    damage(fs.globSync(join(copy, '*.ldb')).sort()[0]!);
+    const journal = await open(copy, isArchive);
+    let count = 0;
+    for (let number = 0; number < 150; number++) {
+      const receipt = await journal.receipt(table, number);
+      if (receipt !== null) expect(receipt).toEqual(receiptOf(number));
+      count += Number(receipt !== null);
+    }
+    const holes = journal.holes(table).map(({ from, to }) => [from, to]);
+    await journal.close();
+    return { count, holes };
+  };
+  const flip = (file: string) =>
+    changeFile(file, (bytes) => {
+      const at = Buffer.from(bytes).indexOf(receiptOf(7).subarray(40, 72));
+      return bytes.fill(bytes[at]! ^ 1, at, at + 1);
+    });
+  const loseList = (file: string) => fs.rmSync(join(file, '../CURRENT'));
+  const holes = [[0, 150]];
+  expect(await after(flip)).toEqual({ count: 149, holes });
+  // That sector has only outdated summaries.
+  expect(await after(fileDamages['a zeroed first sector'])).toEqual({ count: 150, holes });
+  expect(await after(fs.rmSync)).toEqual({ count: 100, holes });
+  expect(await after(loseList)).toEqual({ count: 150, holes });
+  expect(await after(() => {})).toEqual({ count: 150, holes: [] });
+  expect(await after(flip, false), 'another node').toEqual({ count: 0, holes: [] });
+});
