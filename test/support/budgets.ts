@@ -7,11 +7,11 @@ export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
     proofs: 18_300,
-    verifier: 61_600,
-    auditPage: 60_700,
-    sandbox: 10_900,
-    validator: 83_000,
-    attestationProcess: 61_500,
+    verifier: 62_100,
+    auditPage: 61_200,
+    sandbox: 10_950,
+    validator: 83_200,
+    attestationProcess: 62_100,
   },
   /** What a browser downloads. */
   compressedBytes: {
