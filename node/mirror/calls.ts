@@ -30,12 +30,16 @@ import {
 /** The number of changes that one query returns. Each can have a message and a value of 16 KiB. */
 const pageCount = 512;
 
-type Auditor = Pick<TableSession, 'trust' | 'suite'>;
+type ProofReader = Pick<TableSession, 'trust' | 'suite'>;
 type StoredMessage = Readonly<
   Record<'key' | 'message' | 'sent_as' | 'reply' | 'cause' | 'refusal', string | null>
 >;
 
-function auditedIn(entry: MirrorEntry, { trust, suite }: Auditor, proof: Uint8Array): TaggedProof {
+function auditedIn(
+  entry: MirrorEntry,
+  { trust, suite }: ProofReader,
+  proof: Uint8Array,
+): TaggedProof {
   const audit = auditTableProof(proof, trust, { suite, nowMs: Date.now() });
   const { proved, code, findings, verdict } = audit;
   if (proved === null) {
@@ -51,7 +55,7 @@ function auditedIn(entry: MirrorEntry, { trust, suite }: Auditor, proof: Uint8Ar
 async function storeOf(
   database: MirrorDatabase,
   entry: MirrorEntry,
-  auditor: Auditor,
+  auditor: ProofReader,
 ): Promise<CallStore> {
   const { prefix } = entry;
   const gaps = await detailGaps(database, entry);
@@ -111,7 +115,7 @@ async function storeOf(
 export async function proveMirroredCall(
   database: MirrorDatabase,
   entry: MirrorEntry,
-  auditor: Auditor,
+  auditor: ProofReader,
   wanted: WantedCall,
 ): Promise<CallProof> {
   return proveStoredCall(await storeOf(database, entry, auditor), wanted).catch(

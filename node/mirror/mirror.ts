@@ -34,7 +34,7 @@ import {
   storedVersion,
   watchDestination,
 } from './destination.ts';
-import { OrderProofFetcher, type OrderProofs, packProofs } from './order-proofs.ts';
+import { type GroupProofs, OrderProofFetcher, packProofs } from './order-proofs.ts';
 import {
   detailGaps,
   type MirrorEntry,
@@ -284,7 +284,7 @@ async function store(
   database: MirrorDatabase,
   { address, prefix, version: last }: MirrorEntry,
   next: FeedVersion,
-  proofs: OrderProofs,
+  proofs: GroupProofs,
 ): Promise<void> {
   const { version, kind, timeMs, orders } = next;
   const [moved] = await database.query(

@@ -10,7 +10,7 @@ import { groupOrderCountMax } from '../../protocol/table/encoding/orders.ts';
 import type { FeedSource } from '../client/feed/source.ts';
 
 /** Null if the node lacks them, and empty for a version that is not a group. */
-export type OrderProofs = readonly Uint8Array[] | null;
+export type GroupProofs = readonly Uint8Array[] | null;
 
 /** A node that has just started, or is a few blocks behind, gets the proofs within these pauses. */
 const retryPausesMs = [250, 500, 1_000, 2_000, 4_000];
@@ -54,7 +54,7 @@ export class OrderProofFetcher {
   readonly source: FeedSource;
   readonly #pause: (ms: number) => Promise<void>;
   readonly #onMissing: ((version: number) => void) | undefined;
-  #started?: { readonly record: TransitionRecord; readonly proofs: Promise<OrderProofs> };
+  #started?: { readonly record: TransitionRecord; readonly proofs: Promise<GroupProofs> };
   /** Waiting has not helped for the versions up to this one, so a long backlog costs only one wait. */
   #waitedThrough = -1;
 
@@ -77,7 +77,7 @@ export class OrderProofFetcher {
   }
 
   /** The proofs of the version of orders that the feed has just yielded. @param latest - The head's version. */
-  async take(latest: number): Promise<OrderProofs> {
+  async take(latest: number): Promise<GroupProofs> {
     const { record, proofs: firstTry } = this.#started!;
     let proofs = await firstTry;
     for (const ms of record.version < this.#waitedThrough ? [] : retryPausesMs) {

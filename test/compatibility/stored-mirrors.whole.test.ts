@@ -101,8 +101,8 @@ describe.each([
     return expectUpgrade(file, () => stored.equals(readFileSync(file)));
   });
 
-  // It needs Debian's package postgresql.
   if (hasDump)
+    // It needs Debian's package postgresql.
     test.skipIf(lacksPostgres)('in PostgreSQL', async () => {
       const { url, remove } = await startPostgres();
       onTestFinished(remove);

@@ -204,7 +204,7 @@ const rules = {
   },
   // The builder and Vitest need a table's definition and a configuration as default exports.
   'nothing is exported by default': (_path, text) =>
-    /^export (default\b(?! (defineTable|defineConfig|transfersWith)\()|\{[^}]*\bas default\b)/m.test(
+    /^export (default\b(?! (defineTable|defineConfig|transfersWith|bondLedger|cashbook)\()|\{[^}]*\bas default\b)/m.test(
       text,
     )
       ? ['exports by default']

@@ -55,6 +55,7 @@ import { renewalScene } from '../support/receipt/renewal-scene.ts';
 import { redrawnScene, type Scene, scene } from '../support/receipt/scene.ts';
 import { proofOf, resigned, votesFor } from '../support/receipt/state-proof-scene.ts';
 import { audited, type Case, damaged, mutated } from '../support/receipt/verdict-cases.ts';
+import { checked, checker } from '../support/spec/python-checker.ts';
 import { machineVectors } from '../support/spec/vectors.ts';
 import { accountsScene } from '../support/tables/accounts-scene.ts';
 import { partScene } from '../support/tables/part-proofs.ts';
@@ -66,7 +67,6 @@ import { deepRowProof, trieScene } from '../support/tables/trie-scene.ts';
 
 const firstRules = (seats: number) => devWorld(seats, 1);
 
-const checker = fileURLToPath(new URL('../../spec/check.py', import.meta.url));
 const vectors = fileURLToPath(new URL('../../spec/vectors/', import.meta.url));
 const released = fileURLToPath(new URL('../fixtures/release-0.1/', import.meta.url));
 const modern = 'import sys; sys.exit(sys.version_info < (3, 11))';
@@ -79,30 +79,10 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** The verdict of check.py for each case, with the name of the failed check if there is one. */
-function checked(cases: readonly Case[], trust: string | null): readonly string[] {
-  const files = cases.map(([, bytes], at) => {
-    const file = join(folder, `${at}`);
-    writeFileSync(file, bytes);
-    return file;
-  });
-  const words = trust === null ? [] : ['--trust', trust];
-  const run = spawnSync('python3', [checker, ...words, ...files], {
-    encoding: 'utf8',
-    timeout: 200_000,
-  });
-  expect(run.stderr).toBe('');
-  const reports = run.stdout.split(/(?<=^(?:VERIFIED|REFUTED|CANNOT TELL)\n)/m);
-  return reports.map((report) => {
-    const [refuting = ''] = /^\w+(?= +failed )/m.exec(report) ?? [];
-    return `${report.trimEnd().split('\n').at(-1)} ${refuting}`.trimEnd();
-  });
-}
-
 function compare(cases: readonly Case[], file: string | null = 'dev'): readonly string[] {
   const trust =
     file === null ? null : file === 'dev' ? devTrust : parseTrust(readFileSync(file, 'utf8'));
-  const verdicts = checked(cases, file);
+  const verdicts = checked(cases, file, folder);
   const told = cases.map(([name], at) => `${name}: ${verdicts[at]}`);
   expect(told).toEqual(cases.map(([name, bytes]) => `${name}: ${audited(bytes, trust)}`));
   return verdicts;
@@ -621,7 +601,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const parts = { trust: devTrust, executor: threadExecutor(), signal };
     const agree = async (files: Record<string, Uint8Array>, theirs: string, ours: object) => {
       const cases = Object.entries(files);
-      for (const [at, verdict] of checked(cases, 'dev').entries()) {
+      for (const [at, verdict] of checked(cases, 'dev', folder).entries()) {
         const [name, bytes] = cases[at]!;
         expect(verdict, name).toBe(theirs);
         expect(await verify(bytes, parts), name).toMatchObject(ours);

@@ -15,14 +15,14 @@ export function transitionLine(one: TransitionView, isVerbose: boolean, trust: T
   return `${one.number}  ${prefix}  ${batchText(one)}  ${endText(one, isVerbose)}`;
 }
 
-type ChangedRow = Omit<TextChange, 'place'>;
+type RowDifference = Omit<TextChange, 'place'>;
 
-function withParsedValues(change: ChangedRow): object {
+function withParsedValues(change: RowDifference): object {
   const { before, after } = change;
   return { ...change, before: parseJson(before ?? 'null'), after: parseJson(after ?? 'null') };
 }
 
-function changeText({ key, before, after }: ChangedRow): string {
+function changeText({ key, before, after }: RowDifference): string {
   return `${JSON.stringify(key)}: ${before ?? 'none'} -> ${after ?? 'none'}`;
 }
 

@@ -19,7 +19,7 @@ export function positionOf({ head, timeMs, proof }: FeedHead): ProvedPosition {
 /**
  * Searches the receipts, because a node's journal goes further back than its list of transitions.
  * @returns The first record that `isAfter` accepts, its number `next`, and the record before it. A record is
- * null if there is none, and `before` also if the node lacks it.
+ * null if there is none. `before` is null too if the node lacks it.
  */
 export async function recordsAround(
   source: Pick<FeedSource, 'record'>,

@@ -116,7 +116,7 @@ function parsedChange({ op, key, before, after }: CallChange<string>): CallChang
 }
 
 /** An order that was not run again has no `callChanges`. */
-type SentOrder = Pick<TextOrder, 'lines' | 'each' | 'refusals' | 'outcomes'> & Partial<TextOrder>;
+type OrderText = Pick<TextOrder, 'lines' | 'each' | 'refusals' | 'outcomes'> & Partial<TextOrder>;
 
 /** The messages of an order with their replies and changes, as canonical JSON. */
 export function* messagesOf({
@@ -125,7 +125,7 @@ export function* messagesOf({
   refusals,
   outcomes,
   callChanges,
-}: SentOrder): Generator<WatchedMessage<string>> {
+}: OrderText): Generator<WatchedMessage<string>> {
   if (each !== null) {
     yield { line: 0, key: null, message: each, ...endOfStep(null) };
     for (const { key, line, reason } of refusals)

@@ -27,12 +27,12 @@ export type CallWords = {
 
 /** The message and the reply are JSON. The reply is null if the call had no effect. */
 type TextCall = { readonly key: string; readonly message: string; readonly reply: string | null };
-type Fields = Readonly<Record<string, unknown>>;
+type CallFields = Readonly<Record<string, unknown>>;
 
-const isObject = (value: unknown): value is Fields =>
+const isObject = (value: unknown): value is CallFields =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
-const namesOf = (value: Fields): string => JSON.stringify(Object.keys(value).sort());
-const has = (value: Fields, ...names: string[]): boolean =>
+const namesOf = (value: CallFields): string => JSON.stringify(Object.keys(value).sort());
+const has = (value: CallFields, ...names: string[]): boolean =>
   namesOf(value) === JSON.stringify(names.sort());
 const textOf = (value: unknown): string | null => (value === undefined ? null : valueText(value));
 

@@ -206,7 +206,7 @@ function approvalFact(
     details: [
       ...signatures.map(
         ({ owner, latestMs }) =>
-          `${accountText(owner, trust)}, with the deadline ${dateText(latestMs)}`,
+          `${accountText(owner, trust)}, in a transaction that was valid until ${dateText(latestMs)}`,
       ),
       'each signed settings that name this program; the file does not show which approvals counted, and may omit some',
     ],

@@ -62,7 +62,7 @@ test('names the writers of successful orders, once for each version, and the own
     expect(text).toContain(
       `2 owners signed an approval of program ${formatCid(nextId)}, used from version 3`,
     );
-    expect(text).toContain(`"Beta Bank", ${keys[1]}, with the deadline`);
+    expect(text).toContain(`"Beta Bank", ${keys[1]}, in a transaction`);
     expect(text).not.toContain('not shown');
   }
 });

@@ -32,6 +32,7 @@ export type CallPosition = {
   readonly order?: number | undefined;
   readonly line?: number | undefined;
 };
+/** A call, by its id or by its position. */
 export type WantedCall = { readonly id: string } | CallPosition;
 
 /** A past call, as `proof` shows it to `anwansi verify`. */
@@ -75,8 +76,8 @@ export const unprovable = (why: string): TableError => new TableError('TABLE_CAL
 const unclear = (why: string): TableError => new TableError('TABLE_CALL_UNCLEAR', why);
 
 /** The field `id` of a transaction's canonical message, unless it is too long for an index. */
-export function idOfCall(message: string): string | null {
-  const { id } = message.includes('"id":"') ? Object(parseJson(message)) : { id: null };
+export function idOfCall(json: string): string | null {
+  const { id } = json.includes('"id":"') ? Object(parseJson(json)) : { id: null };
   return typeof id === 'string' && id.length <= callIdLengthMax ? id : null;
 }
 
