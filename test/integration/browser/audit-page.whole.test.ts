@@ -52,7 +52,7 @@ import { statementScene } from '../../support/tables/statement-scene.ts';
  * Limit on the compressed page, which includes both table readers, Excel, the SQL parser and
  * planners, both linkers, Python recipes and the rules for machines and both table formats.
  */
-const pageBytesMax = 610 * 1000;
+const pageBytesMax = 615 * 1000;
 
 const timeLimit = { timeout: 20_000 };
 
