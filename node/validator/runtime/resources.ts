@@ -28,6 +28,7 @@ import { type Blobs, openBlobStore } from '../storage/blobs/blobs.ts';
 import { type KeptOutputs, openKeptOutputs } from '../storage/blobs/kept-outputs.ts';
 import { type JobPins, jobPins } from '../storage/blobs/retention.ts';
 import { type AdminLog, createAdminLog } from '../storage/chain/admin-log.ts';
+import { readHeaderHash } from '../storage/chain/history.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type BatchGate, createBatchGate } from '../tables/batch-gate.ts';
@@ -251,6 +252,7 @@ export async function openDeps(options: NodeOptions): Promise<NodeDeps> {
     trieLimits: options.trieLimits,
     peerProof: options.peerProof,
     rules,
+    blockHash: (height) => readHeaderHash(store, height),
     keys,
     network,
     blobs,

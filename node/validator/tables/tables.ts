@@ -90,6 +90,7 @@ export type TableKeepingDeps = Pick<TableSupplyDeps, 'blobs' | 'fetchBlob'> & {
   readonly trieLimits?: TrieLimits | undefined;
   /** The genesis rules. */
   readonly rules: LedgerRules;
+  readonly blockHash: (height: number) => Promise<Uint8Array | null>;
   readonly keys: SeatKeys | null;
   readonly peerProof?: Uint8Array | undefined;
   readonly network: Network;

@@ -1,5 +1,5 @@
 // Goal: an archive that was stopped gets a table's whole history from another archive, even 90 days later. It
-// stores nothing that a peer has made up, and a client accepts no false proofs of orders.
+// stores nothing that a peer has made up, even with a quorum's keys, and a client accepts no false proofs of orders.
 // Method: four validators and an observer in this process. Seat 1 and the observer are archives. The table is
 // written with the clock set back, and the blobs are deleted, so that only the journal of seat 1 has its history.
 import { randomBytes } from 'node:crypto';
@@ -7,6 +7,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type OrderProofs, orderProofsCodec } from '../../../node/api-schema/order-proofs.ts';
+import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { Network } from '../../../node/base/interfaces.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
 import { createClient } from '../../../node/client/index.ts';
@@ -19,11 +20,21 @@ import {
   isJournalRequest,
   journalAnswerer,
   PeerJournals,
+  type PeerJournalsDeps,
 } from '../../../node/validator/tables/journal/requests.ts';
 import { hex, utf8 } from '../../../protocol/bytes.ts';
+import { voteMessage } from '../../../protocol/consensus/message.ts';
+import type { Digest } from '../../../protocol/crypto/hash.ts';
+import { headerHash } from '../../../protocol/ledger/header.ts';
+import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
+import { transitionCodec } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { issueTableProof } from '../../../protocol/receipt/table/proof.ts';
+import { emptyMap, mapGet, mapRoot } from '../../../protocol/merkle/map.ts';
+import { proveKey } from '../../../protocol/merkle/proof.ts';
+import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
+import { issueTableProof, tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
+import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { testApi } from '../../support/nodes/api.ts';
 import { all } from '../../support/nodes/client-answers.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
@@ -77,6 +88,28 @@ const liesAbout = (own: OrderProofs, other: OrderProofs): Readonly<Record<string
     'with a changed receipt': { ...own, receipt: flipped(own.receipt) },
   };
 };
+
+/** A receipt with another time in its record, in a block that the validators' keys have signed afterward. */
+function forged({ receipt }: OrderProofs, network: Digest) {
+  const real = stateProofCodec.decode(tableProofCodec.decode(receipt).state);
+  const record = transitionCodec.decode(real.value!);
+  const cursor = new StateCursor(emptyMap);
+  cursor.place(transitionCodec, real.key).set({ ...record, timeMs: record.timeMs - 1 });
+  const map = cursor.finish();
+  const final = { ...real.final, stateRoot: mapRoot(map) };
+  const block = headerHash(final);
+  const subject = { kind: 'final', epoch: final.epoch, view: final.view, block } as const;
+  const votes = real.votes.map(({ seat }) => ({
+    seat,
+    signature: nativeKeys(devSeatSeed(seat)).sign(voteMessage(network, subject, seat)),
+  }));
+  const entry = { value: mapGet(map, real.key), mapProof: proveKey(map, real.key) };
+  const state = stateProofCodec.encode({ ...real, ...entry, final, votes });
+  return {
+    block,
+    proofs: { receipt: issueTableProof(state, { kind: 'transition' }), entries: [] },
+  };
+}
 
 /** Writes 3 groups, an import that takes two pieces, a deployment and 17 more groups. */
 async function writeHistory(
@@ -249,16 +282,16 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
   const [own, earlier] = await Promise.all(
     [group.number, 0].map((at) => nodes[second]!.tables.orderProofs(table, at)),
   );
-  const readers = (proofs: OrderProofs) => {
+  const ownHash: PeerJournalsDeps['blockHash'] = async (height) =>
+    headerHash((await nodes[second]!.block(height))!.block.header);
+  const { rules } = nodes[second]!;
+  const readers = (proofs: OrderProofs, blockHash = ownHash) => {
     const answer = async () => orderProofsCodec.encode(proofs);
     const network = { peers: () => ['peer'], request: answer };
     const { signal } = new AbortController();
     return {
       node: () =>
-        new PeerJournals({ network, rules: nodes[second]!.rules, signal }).evidence(
-          table,
-          group.number,
-        ),
+        new PeerJournals({ network, rules, blockHash, signal }).evidence(table, group.number),
       client: () =>
         nodeSource({ ...session, ask: { ...session.ask, orderProofs: answer } }, table).orders(
           group,
@@ -273,5 +306,12 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
   }
   await expect(readers({ ...own!, entries: [] }).client()).rejects.toMatchObject({
     name: 'TableError',
+  });
+
+  const fork = forged(own!, rules.network);
+  expect(await readers(fork.proofs).node(), 'of another chain').toBeNull();
+  expect(await readers(own!, async () => null).node(), 'of an unknown block').toBeNull();
+  expect(await readers(fork.proofs, async () => fork.block).node(), 'the twin').toMatchObject({
+    record: { number: group.number, timeMs: group.timeMs - 1 },
   });
 });

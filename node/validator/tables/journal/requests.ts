@@ -8,9 +8,9 @@ import type { LedgerRules } from '../../../../protocol/ledger/chain.ts';
 import { tableKeys, transitionCodec } from '../../../../protocol/ledger/tables/store.ts';
 import { recent } from '../../../../protocol/lru.ts';
 import type { Cid } from '../../../../protocol/merkle/blob.ts';
-import { auditStateProof } from '../../../../protocol/receipt/state/audit.ts';
+import { auditStateProof, type ProvedEntry } from '../../../../protocol/receipt/state/audit.ts';
 import { issueTableProof, tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
-import { checkpointOf, devPolicy, type Trust } from '../../../../protocol/receipt/trust/trust.ts';
+import { checkpointOf, devPolicy } from '../../../../protocol/receipt/trust/trust.ts';
 import { cidShape, countShape, roundBytesMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { orderProofsCodec, provedOrderKeys } from '../../../api-schema/order-proofs.ts';
 import { turns } from '../../../base/async.ts';
@@ -74,6 +74,8 @@ export type PeerJournalsDeps = {
   readonly network: Pick<Network, 'peers' | 'request' | 'line'>;
   /** The genesis rules. */
   readonly rules: LedgerRules;
+  /** The hash of the node's own final block at a height, if it has that. */
+  readonly blockHash: (height: number) => Promise<Uint8Array | null>;
   readonly signal: AbortSignal;
 };
 
@@ -82,7 +84,6 @@ export class PeerJournals {
   readonly #deps: PeerJournalsDeps;
   readonly #leftOutUntilMs = recent<number>(peerCountMax);
   #helpful: string | null = null;
-  #trust: Trust | undefined;
 
   constructor(deps: PeerJournalsDeps) {
     this.#deps = deps;
@@ -96,6 +97,9 @@ export class PeerJournals {
       if (answer.length === 0) return 'lacking';
       const found = this.#verified(table, answer);
       if (found === null || found.record.number < number) return 'invalid';
+      // Former validators can sign any block. An honest peer can be ahead of us, so there is no penalty.
+      const own = await this.#deps.blockHash(found.block.height);
+      if (own === null || !sameBytes(own, found.block.hash)) return 'lacking';
       const isEnough = found.record.number === number && !lacksOrders(found);
       if (isEnough || found.record.number < (best?.record.number ?? Infinity)) best = found;
       return isEnough ? 'enough' : 'lacking';
@@ -125,18 +129,22 @@ export class PeerJournals {
     return found;
   }
 
-  #verified(table: Uint8Array, answer: Uint8Array): Evidence | null {
+  #verified(table: Uint8Array, answer: Uint8Array): (Evidence & { block: ProvedEntry }) | null {
     const { genesis, suite } = this.#deps.rules;
     const { receipt, entries } = orderProofsCodec.decode(answer);
     const { state } = tableProofCodec.decode(receipt);
     // A state proof depends on no policy.
-    this.#trust ??= checkpointOf(genesis, devPolicy);
-    const { proved, proof } = auditStateProof(state, this.#trust, { suite });
+    const { proved, proof } = auditStateProof(state, checkpointOf(genesis, devPolicy), { suite });
     const record = proved?.value && tryDecode(transitionCodec, proved.value);
     if (!record || !sameBytes(proved.key, tableKeys.transition(table, record.number))) return null;
     if (entries.length > 0 && !provedOrderKeys({ table, record }, proof!.final.stateRoot, entries))
       return null;
-    return { record, entries, receipt: issueTableProof(state, { kind: 'transition' }) };
+    return {
+      record,
+      entries,
+      receipt: issueTableProof(state, { kind: 'transition' }),
+      block: proved,
+    };
   }
 
   async #ask(exchange: (send: SendRequest) => Promise<PeerVerdict>): Promise<void> {
