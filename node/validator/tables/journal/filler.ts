@@ -5,7 +5,13 @@ import { tableStore, transitionCountMax } from '../../../../protocol/ledger/tabl
 import { turns } from '../../../base/async.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
 import type { WantedTableBlob } from '../supply.ts';
-import { type EntryDeps, type Evidence, gatherEntry, lacksOrders, ownEvidence } from './entries.ts';
+import {
+  type ContentReader,
+  type EntryDeps,
+  gatherEntry,
+  lacksOrders,
+  ownEvidence,
+} from './entries.ts';
 import { dueHole, type Hole } from './holes.ts';
 import { isComplete, recordOfReceipt } from './journal.ts';
 import type { PeerJournals } from './requests.ts';
@@ -28,35 +34,8 @@ export type FillerDeps = EntryDeps & {
 /** The result of an attempt holds for all numbers up to before `to`. */
 type FillResult = { readonly to: number; readonly isFilled: boolean };
 
-/** Stores what can be found for a record. Returns whether its entry is now complete. */
-async function complete(
-  deps: FillerDeps,
-  table: Uint8Array,
-  known: Evidence,
-  isNew: boolean,
-): Promise<boolean> {
-  const { journal, peers } = deps;
-  const { number } = known.record;
-  let hasGained = isNew;
-  const entry = await gatherEntry(deps, table, known, async (wanted) => {
-    const kept = wanted.kind === 'input' ? await journal.input(table, number) : null;
-    if (kept !== null) return kept;
-    const found =
-      (await peers.content(table, number, wanted)) ??
-      (await deps.readBlob(table, { ...wanted, fetchTimeoutMs: searchMs }));
-    hasGained ||= found !== null;
-    return found;
-  });
-  if (hasGained || isComplete(entry)) await journal.fill(table, entry);
-  return isComplete(entry);
-}
-
-async function attempt(
-  deps: FillerDeps,
-  table: Uint8Array,
-  number: number,
-  hole: Hole,
-): Promise<FillResult> {
+/** Stores what can be found for one transition. */
+async function attempt(deps: FillerDeps, table: Uint8Array, number: number): Promise<FillResult> {
   const { journal, peers } = deps;
   const nextKept = async () => (await journal.nextRecord(table, number)) ?? Infinity;
   const proofs = await journal.proofs(table, number);
@@ -67,9 +46,13 @@ async function attempt(
   const isBetter = offered?.record.number === number && (kept === null || !lacksOrders(offered));
   const known = (isBetter ? offered : kept) ?? (await ownEvidence(deps, table, number));
   if (known !== null) {
-    // The first attempt also indexes an entry that the node had before it became an archive.
-    const isNew = known !== kept || hole.tries === 0;
-    return { to: number + 1, isFilled: await complete(deps, table, known, isNew) };
+    const read: ContentReader = async (wanted) =>
+      (wanted.kind === 'input' ? await journal.input(table, number) : null) ??
+      (await peers.content(table, number, wanted)) ??
+      deps.readBlob(table, { ...wanted, fetchTimeoutMs: searchMs });
+    const entry = await gatherEntry(deps, table, known, read);
+    await journal.fill(table, entry);
+    return { to: number + 1, isFilled: isComplete(entry) };
   }
   const { transitions } = tableStore(new StateCursor(deps.final().chain.map))
     .head(table)
@@ -84,7 +67,7 @@ async function step(deps: FillerDeps, table: Uint8Array, hole: Hole): Promise<bo
   const attempts = await Promise.all(
     Array.from({ length: Math.min(stepCount, hole.to - hole.from) }, (_, at) =>
       // An error must not keep the filler at this number.
-      attempt(deps, table, hole.from + at, hole).catch((reason: unknown): FillResult => {
+      attempt(deps, table, hole.from + at).catch((reason: unknown): FillResult => {
         if (!deps.signal.aborted) deps.failed(reason);
         return { to: 0, isFilled: false };
       }),

@@ -1,9 +1,8 @@
 /** The holes of a table's journal: the ranges of transitions whose entries may be missing or incomplete. */
 
-export type Hole = {
-  readonly from: number;
-  /** The number after the last one. */
-  readonly to: number;
+/** `to` is the number after the last one. */
+export type HoleRange = { readonly from: number; readonly to: number };
+export type Hole = HoleRange & {
   /** How many attempts to fill it have failed. */
   readonly tries: number;
   /** The time of the next attempt, in milliseconds since 1970. */
@@ -25,7 +24,7 @@ function dueAfter(tries: number): number {
  */
 export function markRange(
   holes: readonly Hole[],
-  { from, to }: Pick<Hole, 'from' | 'to'>,
+  { from, to }: HoleRange,
   tries: number | null,
 ): readonly Hole[] {
   if (from >= to) return holes;

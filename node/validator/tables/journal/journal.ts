@@ -42,7 +42,7 @@ import { nullIfMissing } from '../../../base/system-error.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
 import { DisposableDatabase } from '../../storage/disposable-database.ts';
 import { disposableFailure, StorageError } from '../../storage/error.ts';
-import { type Hole, markRange } from './holes.ts';
+import { type Hole, type HoleRange, markRange } from './holes.ts';
 import {
   dropDamagedEntries,
   type EntryKey,
@@ -138,11 +138,7 @@ export type TableJournal = {
   readonly keepsBatch: (table: Uint8Array, place: EntryPlace) => boolean;
   readonly holes: (table: Uint8Array) => readonly Hole[];
   /** Makes a range a hole after so many tries, or with null no longer one. */
-  readonly markRange: (
-    table: Uint8Array,
-    range: Pick<Hole, 'from' | 'to'>,
-    tries: number | null,
-  ) => Promise<void>;
+  readonly markRange: (table: Uint8Array, range: HoleRange, tries: number | null) => Promise<void>;
   /** Stores the parts of an earlier entry that the journal lacks. Only an archive stores a missing record. */
   readonly fill: (table: Uint8Array, entry: JournalEntry) => Promise<void>;
   /** Removes the table's uploaded batches, and releases its programs. */
@@ -321,7 +317,7 @@ function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string)
   const write = async (
     table: Hex,
     before: JournalSummary,
-    changes: readonly Change[],
+    changes: readonly Change[] = [],
     uncounted: readonly Change[] = [],
   ) => {
     const bytes = changes.reduce(
@@ -337,6 +333,10 @@ function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string)
       else batch.put(key, value as Buffer);
     await batch.write();
     note(table, summary);
+  };
+  const markHole = async (table: Hex, range: HoleRange, tries: number | null): Promise<void> => {
+    const summary = summaries.get(table);
+    if (summary) await write(table, { ...summary, holes: markRange(summary.holes, range, tries) });
   };
   const oldest = async (table: Hex, kind: Series): Promise<readonly EntryKey[]> => {
     const range = {
@@ -366,7 +366,7 @@ function journalEntries(disk: ReturnType<typeof journalDisk>, directory: string)
   };
   const unpack = (packed: Uint8Array): Promise<Uint8Array> =>
     promisify(gunzip)(packed).then(plainBytes, () => Promise.reject(corrupt()));
-  return { corrupt, summaryOf, write, oldest, find, keysFrom, unpack };
+  return { corrupt, summaryOf, write, markHole, oldest, find, keysFrom, unpack };
 }
 
 type JournalStore = TableJournalOptions &
@@ -387,11 +387,8 @@ function journalRemover(store: JournalStore) {
       ...summaryOf(table),
       programs: Object.fromEntries(Object.entries(programs).filter(([, number]) => number > last)),
     };
-    return write(
-      table,
-      summary,
-      entries.map(({ key }) => [key, null]),
-    );
+    const removals = entries.map(({ key }): Change => [key, null]);
+    return write(table, summary, removals);
   };
   const removeBefore = async (table: Hex, kind: Series, timeMs: number): Promise<void> => {
     while (summaries.has(table)) {
@@ -426,7 +423,7 @@ function journalRemover(store: JournalStore) {
           return isNeeded;
         });
       // A power failure can leave a summary that counts lost entries.
-      if (ended.length === 0) await write(table, { ...summary, bytes: 0, programs: {} }, []);
+      if (ended.length === 0) await write(table, { ...summary, bytes: 0, programs: {} });
       else await remove(table, ended);
     }
   };
@@ -462,35 +459,51 @@ function journalRecorder(
   { makeRoom, keepsBatch }: ReturnType<typeof journalRemover>,
 ) {
   const { summaries, find, write, batchPath, isArchive = false } = store;
-  /** Writes the file of an uploaded batch, and returns the entries of a record. */
-  const entriesOf = async (
+  /** Stores the parts that the journal lacks. After damage, an archive can have any of them, even of a new record. */
+  const merge = async (
     table: Hex,
+    summary: JournalSummary,
     entry: JournalEntry,
     pinnedBytes: number,
-    packed: Uint8Array = new Uint8Array(0),
-  ): Promise<readonly Change[]> => {
-    const { number, timeMs, receipt, isUpload, orders = [] } = entry;
-    const input = entry.input === 'missing' ? null : entry.input;
-    const value = recordValue(receipt, input === null || isUpload ? packed : await pack(input));
-    const changes = [entryAt('record', table, entry, value, pinnedBytes)];
-    if (orders !== 'missing' && orders.length > 0)
+  ): Promise<void> => {
+    const { number, timeMs, isUpload, orders = [] } = entry;
+    const [record, proofs, batch] = await Promise.all([
+      find(table, 'record', number),
+      find(table, 'orders', number),
+      find(table, 'batch', number),
+    ]);
+    const kept = record && recordParts(record);
+    const input = entry.input === 'missing' || batch || kept?.packed.length ? null : entry.input;
+    const packed = input === null || isUpload ? kept?.packed : await pack(input);
+    // The proofs of orders are valid only with the receipt that they came with.
+    const hasProofs = kept !== null && proofs !== null;
+    const value = recordValue(
+      hasProofs ? kept.receipt : entry.receipt,
+      packed ?? new Uint8Array(0),
+    );
+    const changes: Change[] = proofs && !hasProofs ? [[proofs.key, null]] : [];
+    if (record === null) changes.push(entryAt('record', table, entry, value, pinnedBytes));
+    else if (!record.value.equals(value))
+      changes.push(
+        [record.key, null],
+        entryAt('record', table, entry, value, record.bytes - record.value.length),
+      );
+    if (!hasProofs && orders !== 'missing' && orders.length > 0)
       changes.push(entryAt('orders', table, entry, await pack(orderEntriesCodec.encode(orders))));
-    if (input === null || !isUpload || !keepsBatch(table, entry)) return changes;
-    await makeFolder(batchPath(table), 0o700);
-    await writeFile(batchPath(table, number), input, { mode: 0o600 });
-    const batchKey = keyOf('batch', table, number, timeMs, input.length, crc32(input));
-    return [...changes, [batchKey, Buffer.alloc(0)]];
+    if (input !== null && isUpload && keepsBatch(table, entry)) {
+      await makeFolder(batchPath(table), 0o700);
+      await writeFile(batchPath(table, number), input, { mode: 0o600 });
+      const key = keyOf('batch', table, number, timeMs, input.length, crc32(input));
+      changes.push([key, Buffer.alloc(0)]);
+    }
+    await write(table, summary, changes, archivedOf(table, entry));
+    await makeRoom();
   };
   const add = async (table: Hex, entry: JournalEntry): Promise<void> => {
     const { number } = entry;
     const before = summaries.get(table) ?? emptySummary;
     const pinned = isArchive ? null : entry.program;
     const programs = pinned ? { ...before.programs, [hex(pinned)]: number } : before.programs;
-    const changes = await entriesOf(
-      table,
-      entry,
-      await replacedBytes(store, before.programs, pinned),
-    );
     // What an archive has skipped is a hole too.
     const missing = {
       from: isArchive ? before.next : number,
@@ -498,26 +511,12 @@ function journalRecorder(
     };
     const holes = markRange(before.holes, missing, 0);
     const summary = { ...before, next: number + 1, programs, holes, isArchive };
-    await write(table, summary, changes, archivedOf(table, entry));
-    await makeRoom();
+    await merge(table, summary, entry, await replacedBytes(store, before.programs, pinned));
   };
   const fill = async (table: Hex, entry: JournalEntry): Promise<void> => {
     const summary = summaries.get(table);
-    const record = await find(table, 'record', entry.number);
-    if (summary === undefined || (record === null && !isArchive)) return;
-    const kept = record && recordParts(record);
-    const hasOrders = kept !== null && (await find(table, 'orders', entry.number)) !== null;
-    const hasInput = !!kept?.packed.length || (await find(table, 'batch', entry.number)) !== null;
-    const lacking = {
-      ...entry,
-      ...(hasOrders && { receipt: kept.receipt, orders: [] }),
-      ...(hasInput && { input: null }),
-    };
-    const pinnedBytes = record === null ? 0 : record.bytes - record.value.length;
-    const changes = await entriesOf(table, lacking, pinnedBytes, kept?.packed);
-    const replaced: readonly Change[] = record === null ? [] : [[record.key, null]];
-    await write(table, summary, [...replaced, ...changes], archivedOf(table, entry));
-    await makeRoom();
+    if (summary && (isArchive || (await find(table, 'record', entry.number))))
+      await merge(table, summary, entry, 0);
   };
   return { add, fill };
 }
@@ -538,22 +537,13 @@ async function batchOf(store: JournalStore, table: Hex, number: number, isInTurn
 }
 
 /** Converts the journals of an earlier release, and those of a node that has become an archive or is no longer one. */
-async function convert({
-  summaries,
-  find,
-  write,
-  database,
-  isArchive = false,
-}: JournalStore): Promise<void> {
+async function convert(store: JournalStore): Promise<void> {
+  const { summaries, find, write, database, isArchive = false } = store;
   for (const [table, summary] of summaries) {
     if (summary.isArchive === isArchive) continue;
     const to = summary.next;
     const from = isArchive ? 0 : ((await find(table, 'hole', 0, to))?.number ?? to);
-    await write(
-      table,
-      { ...summary, isArchive, holes: markRange(summary.holes, { from, to }, 0) },
-      [],
-    );
+    await write(table, { ...summary, isArchive, holes: markRange(summary.holes, { from, to }, 0) });
   }
   if (!isArchive) await database.current?.clear({ gte: Buffer.of(series.program) });
 }
@@ -614,7 +604,7 @@ function journalReader(store: JournalStore) {
 export async function openTableJournal(options: TableJournalOptions): Promise<TableJournal> {
   const disk = journalDisk(options);
   const store = { ...options, ...disk, ...journalEntries(disk, options.directory) };
-  const { summaries, summaryOf, inTurn, write } = store;
+  const { summaries, summaryOf, inTurn, write, markHole } = store;
   const remover = journalRemover(store);
   const { add, fill } = journalRecorder(store, remover);
   await inTurn('open', () => disk.load().then(() => convert(store))).catch(
@@ -631,23 +621,14 @@ export async function openTableJournal(options: TableJournalOptions): Promise<Ta
     keepsBatch: (table, place) => remover.keepsBatch(hex(table), place),
     add: (table, entry) => inTurn('write', () => add(hex(table), entry)),
     fill: (table, entry) => inTurn('write', () => fill(hex(table), entry)),
-    markRange: (table, range, tries) =>
-      inTurn('write', async () => {
-        const summary = summaries.get(hex(table));
-        if (summary)
-          await write(
-            hex(table),
-            { ...summary, holes: markRange(summary.holes, range, tries) },
-            [],
-          );
-      }),
+    markRange: (table, range, tries) => inTurn('write', () => markHole(hex(table), range, tries)),
     noteDeletion: (address) =>
       inTurn('write', async () => {
         const table = hex(address);
         await remover.removeBefore(table, 'batch', Infinity);
         if (!summaries.has(table)) return;
         const summary = summaryOf(table);
-        await write(table, { ...summary, programs: {}, deletedBefore: summary.next }, []);
+        await write(table, { ...summary, programs: {}, deletedBefore: summary.next });
       }),
     expire: (timeMs) => inTurn('write', () => remover.expire(timeMs)),
     close: disk.close,

@@ -11,6 +11,7 @@ import {
   journalMs,
   openTableJournal,
 } from '../../../../../node/validator/tables/journal/journal.ts';
+import { keyOf } from '../../../../../node/validator/tables/journal/keys.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { linesElsewhere } from '../../../../support/spec/line-shares.ts';
@@ -52,6 +53,7 @@ async function newJournal(batchMs?: number, isArchive = false) {
     });
   const site = {
     journal: await open(),
+    directory,
     claims,
     reopen: async (asArchive = isArchive) => {
       await site.journal.close();
@@ -227,6 +229,26 @@ test('a node that becomes an archive checks all earlier numbers, and one that st
   await site.reopen(true);
   expect(await site.journal.callsWithId(quiet, 'a', 9)).toEqual([]);
   expect(site.journal.holes(quiet)).toMatchObject([{ from: 0, to: 10 }]);
+});
+
+test('after damage, the proofs of orders stay with the receipt that they came with', async () => {
+  const site = await newJournal(undefined, true);
+  for (const number of [0, 1, 2]) await site.journal.add(busy, { ...entry(number), orders });
+  await site.journal.close();
+  const level = new ClassicLevel<Buffer>(site.directory, { keyEncoding: 'buffer' });
+  await level.clear({ gt: keyOf('record', hex(busy)), lt: keyOf('record', hex(busy), 2) });
+  await level.close();
+  await site.reopen();
+  const other = { receipt: quiet, orders: [{ ...orders[0]!, value: quiet }, ...orders] };
+  await site.journal.fill(busy, { ...entry(0), ...other, orders: 'missing' });
+  await site.journal.fill(busy, { ...entry(1), ...other });
+  // A lost summary makes the writer add a record again.
+  await site.journal.add(busy, { ...entry(2), ...other });
+  expect(await Promise.all([0, 1, 2].map((at) => site.journal.proofs(busy, at)))).toEqual([
+    { receipt: quiet, entries: [] },
+    { receipt: quiet, entries: other.orders },
+    { receipt, entries: orders },
+  ]);
 });
 
 test('refusals and repeats of an id do not hide the calls that were applied', async () => {
