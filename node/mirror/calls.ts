@@ -52,6 +52,11 @@ function auditedIn(
   throw damaged('the mirror has the proof of another table');
 }
 
+function checkVersion({ version }: MirrorEntry, wanted: number): void {
+  if (wanted > version)
+    throw new TableError('TABLE_VERSION_UNKNOWN', `the mirror ends with version ${version}`);
+}
+
 async function storeOf(
   database: MirrorDatabase,
   entry: MirrorEntry,
@@ -63,11 +68,7 @@ async function storeOf(
     gaps.find((one) => one.first <= version && version <= one.last);
   const range = `from version ${(gaps.at(-1)?.last ?? 0) + 1} on, and ends with version ${entry.version}`;
   const versionRow = async (version: number): Promise<MirroredVersion> => {
-    if (version > entry.version)
-      throw new TableError(
-        'TABLE_VERSION_UNKNOWN',
-        `the mirror ends with version ${entry.version}`,
-      );
+    checkVersion(entry, version);
     const sql = `select * from ${prefix}_versions where version = ?`;
     const [row] = await database.query<MirroredVersion>(sql, [version]);
     if (row !== undefined && row.kind !== 'snapshot') return row;
@@ -204,9 +205,7 @@ export async function mirroredHistory(
   given: string,
   since: number,
 ): Promise<RowHistory> {
-  const { version } = entry;
-  if (since > version)
-    throw new TableError('TABLE_VERSION_UNKNOWN', `the mirror has no version ${since}`);
+  checkVersion(entry, since);
   const selects = writeTables(entry).map(({ select }) => `${select} where key = ?`);
   // A key that has ever had a row means that row.
   const { key } = await rowByUserKey(null, given, async (stored) => {
@@ -214,9 +213,6 @@ export async function mirroredHistory(
     const [value = null] = await database.query(`${selects.join(' union all ')} limit 1`, values);
     return { value };
   });
-  return {
-    key,
-    version: () => version,
-    entries: entriesOf(database, entry, storedText(key), since),
-  };
+  const entries = entriesOf(database, entry, storedText(key), since);
+  return { key, entries, version: () => entry.version };
 }

@@ -191,10 +191,8 @@ export const tableHistory = defineCommand({
     const { output } = context;
     const { mirror, since } = values;
     checkedKey(values.key, null);
-    const print = async (
-      { key, entries, version }: RowHistory,
-      trust: Trust | null,
-    ): Promise<void> => {
+    const print = async (history: RowHistory, trust: Trust | null): Promise<void> => {
+      const { key, entries, version } = history;
       let changes = 0;
       for await (const entry of entries) {
         printEntry(context, entry, trust);

@@ -67,8 +67,8 @@ function plainEndpoints(node: Client, asking: Asking) {
     /** In the form of `orderProofsCodec`. */
     orderProofs: (table: Uint8Array, number: number) =>
       bytes(routes.transitionOrders, at(table, { number }), orderProofsCodec.bytesMax),
-    callsWithId: async (table: Uint8Array, id: string) =>
-      (await json(routes.tableCalls, { ...at(table, {}), query: { id } })).candidates,
+    callsWithId: (table: Uint8Array, id: string) =>
+      json(routes.tableCalls, { ...at(table, {}), query: { id } }),
     /** Empty if the order is still waiting. */
     order: (table: Uint8Array, writer: Uint8Array, tag: string, waitMs: number) => {
       const request = { ...at(table, { writer: hex(writer), tag }), query: { waitMs } };

@@ -9,6 +9,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { type OrderProofs, orderProofsCodec } from '../../../node/api-schema/order-proofs.ts';
 import { nativeKeys } from '../../../node/base/crypto.ts';
 import type { Network } from '../../../node/base/interfaces.ts';
+import { tableCommands } from '../../../node/cli/table/table.ts';
+import { verify } from '../../../node/cli/verify/verify.ts';
 import { nodeSource } from '../../../node/client/feed/source.ts';
 import { createClient } from '../../../node/client/index.ts';
 import { audited } from '../../../node/client/tables/read/read.ts';
@@ -35,6 +37,7 @@ import { proveKey } from '../../../protocol/merkle/proof.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
 import { issueTableProof, tableProofCodec } from '../../../protocol/receipt/table/proof.ts';
 import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { runWords } from '../../support/cli/command-line.ts';
 import { testApi } from '../../support/nodes/api.ts';
 import { all } from '../../support/nodes/client-answers.ts';
 import { linesElsewhere } from '../../support/spec/line-shares.ts';
@@ -185,8 +188,16 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
       log: deps.log,
     });
     onTestFinished(() => api.stop());
-    return openSession({ node: createClient({ url: api.address }) });
+    return {
+      ...(await openSession({ node: createClient({ url: api.address }) })),
+      url: api.address,
+    };
   };
+  const command = (line: string, { url }: { readonly url: string }) =>
+    runWords([...tableCommands, verify], `${line} --json --trust dev`.split(' '), {
+      directory: scratch,
+      environment: { ANWANSI_DATA_DIR: scratch, ANWANSI_API: url },
+    });
 
   await start(validators, asArchive);
   await startSecond();
@@ -236,6 +247,10 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
   expect(await lonely.program(blobCid(programs[1]!))).toBeNull();
   expect(await lonely.input(table, 1)).toBeNull();
   expect((await lonely.proofs(table, transitions - 1))!.entries).toEqual([]);
+  const unfound = await command(`table prove ${hex(table)} --id trade`, await serve(second));
+  expect(unfound.document.errors).toMatchObject([
+    { code: 'TABLE_CALL_UNKNOWN', message: expect.stringContaining('lacks all or part of') },
+  ]);
 
   // A restart tries the holes again.
   await stop(second);
@@ -265,10 +280,27 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
     counts.push(states.length);
   }
   expect(counts.reduce((sum, count) => sum + count)).toBe(22);
-  expect(await session.ask.callsWithId(table, 'trade')).toEqual([1, imported.number + 1]);
-  expect(await session.ask.callsWithId(table, 'never')).toEqual([]);
+  expect(await session.ask.callsWithId(table, 'trade')).toEqual({
+    candidates: [1, imported.number + 1],
+    incomplete: 0,
+  });
+  expect(await session.ask.callsWithId(table, 'never')).toEqual({ candidates: [], incomplete: 0 });
   expect(await tables.proveCall(name, { id: 'z' })).toMatchObject({ outcome: { position: 2 } });
   expect(await tables.proveCall(name, { id: 'early' })).toMatchObject({ version: 1 });
+  // The first call with this id was refused, and the second one spells it with escapes.
+  const proved = await command(`table prove ${name} --id trade --proof trade.proof`, session);
+  const trade = {
+    version: imported.version + 2,
+    refused: 0,
+    outcome: { message: { id: 'trade' } },
+  };
+  expect(proved).toMatchObject({ exitCode: 0, document: { data: trade } });
+  const verified = await command('verify trade.proof', session);
+  expect(verified.exitCode, verified.out).toBe(0);
+  expect(verified.out).toContain('"trade"');
+  expect((await command(`table prove ${name} --id never`, session)).document.errors).toMatchObject([
+    { code: 'TABLE_CALL_UNKNOWN', message: expect.stringMatching(/found in the archive$/) },
+  ]);
 
   const other = await serve(plain);
   expect(await nodeSource(other, table).orders(records[1]!)).toBeNull();

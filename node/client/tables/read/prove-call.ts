@@ -17,7 +17,7 @@ import {
 } from '../../../../protocol/table/encoding/orders.ts';
 import type { OrderOutcomes } from '../../../../protocol/table/transact/outcomes.ts';
 import { callIdLengthMax } from '../../../api-schema/order-proofs.ts';
-import { counted } from '../../../base/text.ts';
+import { counted, cutText } from '../../../base/text.ts';
 import { quoted, TableError, wrongAnswer } from '../../../verifier/tables/error.ts';
 import { type FeedSource, isGap, nodeSource } from '../../feed/source.ts';
 import { positionAt } from '../../feed/start.ts';
@@ -71,6 +71,9 @@ export type CallStore = {
   readonly outcomes: (group: TransitionRecord, place: number) => Promise<OrderOutcomes>;
 };
 
+/** A writer can use one id in any number of calls. */
+const positionsLengthMax = 400;
+
 const unknownCall = (why: string): TableError => new TableError('TABLE_CALL_UNKNOWN', why);
 export const unprovable = (why: string): TableError => new TableError('TABLE_CALL_UNPROVABLE', why);
 const unclear = (why: string): TableError => new TableError('TABLE_CALL_UNCLEAR', why);
@@ -87,10 +90,9 @@ async function callWithId(store: CallStore, id: string): Promise<FoundCall> {
   const runs = calls.filter(({ reply }) => Object(parseJson(reply ?? 'null')).repeated !== true);
   const applied = runs.filter(({ reply }) => reply !== null);
   if (applied.length > 1 || new Set(runs.map(({ writer }) => writer)).size > 1) {
-    const positions = runs.map(
-      ({ version, order, line }) => `${order}.${line} of version ${version}`,
-    );
-    throw unclear(`different calls have the id ${quoted(id)}, at ${positions.join(', ')}`);
+    const positions = runs.map((one) => `${one.order}.${one.line} of version ${one.version}`);
+    const list = cutText(positions.join(', '), positionsLengthMax);
+    throw unclear(`different calls have the id ${quoted(id)}, at ${list}`);
   }
   // A repeat shows that the id has taken effect, so a refusal would mislead.
   if (applied.length === 0 && runs.length < calls.length)
@@ -182,15 +184,11 @@ async function* callsIn(source: FeedSource, number: number, id: string): AsyncGe
   if (!isGroup(record) || record.outcome.kind !== 'done') return;
   const log = await logOf(source, record);
   for (const [place, outcomes] of (log.outcomes ?? []).entries()) {
+    if (outcomes.length === 0) continue;
     const { writer, lines } = log.orders[place]!;
     const found = { version: record.version + 1, order: place + 1, writer: hex(writer) };
-    if (outcomes.length === 0) continue;
-    for (const { line, message, reply } of messagesOf({
-      lines,
-      outcomes,
-      each: null,
-      refusals: [],
-    }))
+    const messages = messagesOf({ lines, outcomes, each: null, refusals: [] });
+    for (const { line, message, reply } of messages)
       if (idOfCall(message) === id) yield { ...found, line, reply };
   }
 }
@@ -206,11 +204,12 @@ export function proveCall(
     audit: (proof) => audited(session, table, proof),
     wrong: wrongAnswer,
     withId: async (id) => {
-      const numbers = new Set(await session.ask.callsWithId(table, id));
+      const { candidates, incomplete } = await session.ask.callsWithId(table, id);
       const calls: FoundCall[] = [];
-      for (const number of [...numbers].sort((a, b) => a - b))
+      for (const number of [...new Set(candidates)].sort((a, b) => a - b))
         for await (const call of callsIn(source, number, id)) calls.push(call);
-      return { calls, limits: ' in the archive' };
+      const gaps = `, which lacks all or part of up to ${counted(incomplete, 'transition')}`;
+      return { calls, limits: ` in the archive${incomplete > 0 ? gaps : ''}` };
     },
     record: async (version) => {
       const { next } = await positionAt(source, version).catch((error: unknown) =>

@@ -85,17 +85,9 @@ export async function rowHistory(
       }
       if (next.kind !== 'delete') continue;
       if (value === undefined) throw gapError(`the rows of version ${since}`);
+      const deletion = { type: 'change', version, kind: next.kind, timeMs: null } as const;
       const nobody = { order: null, line: null, writer: null, operation: null, message: null };
-      if (value !== null)
-        yield {
-          type: 'change',
-          version,
-          kind: next.kind,
-          timeMs: null,
-          ...nobody,
-          before: value,
-          after: null,
-        };
+      if (value !== null) yield { ...deletion, ...nobody, before: value, after: null };
       value = null;
     }
   }
