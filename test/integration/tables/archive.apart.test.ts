@@ -240,6 +240,8 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
     'it has tried every hole',
     () => hasCaughtUp(second) && holesOf(second).every(({ tries }) => tries > 0),
   );
+  // A liar is left out for a while after each lie, so the first attempts can skip it.
+  await until('it has heard many lies', () => peers.lies > transitions);
   const lonely = journalOf(nodes[second]!);
   const imported = records.find(({ isEdit }) => isEdit)!;
   expect(peers.lies).toBeGreaterThan(transitions);

@@ -10,7 +10,7 @@ import { recent } from '../../../../protocol/lru.ts';
 import type { Cid } from '../../../../protocol/merkle/blob.ts';
 import { auditStateProof, type ProvedEntry } from '../../../../protocol/receipt/state/audit.ts';
 import { issueTableProof, tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
-import { checkpointOf, devPolicy } from '../../../../protocol/receipt/trust/trust.ts';
+import { checkpointOf, devPolicy, type Trust } from '../../../../protocol/receipt/trust/trust.ts';
 import { cidShape, countShape, roundBytesMax } from '../../../../protocol/table/encoding/rounds.ts';
 import { orderProofsCodec, provedOrderKeys } from '../../../api-schema/order-proofs.ts';
 import { turns } from '../../../base/async.ts';
@@ -84,6 +84,7 @@ export class PeerJournals {
   readonly #deps: PeerJournalsDeps;
   readonly #leftOutUntilMs = recent<number>(peerCountMax);
   #helpful: string | null = null;
+  #trust: Trust | undefined;
 
   constructor(deps: PeerJournalsDeps) {
     this.#deps = deps;
@@ -134,7 +135,8 @@ export class PeerJournals {
     const { receipt, entries } = orderProofsCodec.decode(answer);
     const { state } = tableProofCodec.decode(receipt);
     // A state proof depends on no policy.
-    const { proved, proof } = auditStateProof(state, checkpointOf(genesis, devPolicy), { suite });
+    this.#trust ??= checkpointOf(genesis, devPolicy);
+    const { proved, proof } = auditStateProof(state, this.#trust, { suite });
     const record = proved?.value && tryDecode(transitionCodec, proved.value);
     if (!record || !sameBytes(proved.key, tableKeys.transition(table, record.number))) return null;
     if (entries.length > 0 && !provedOrderKeys({ table, record }, proof!.final.stateRoot, entries))
