@@ -9,9 +9,14 @@ import type { ApiDeps } from '../../node/validator/api/dependencies.ts';
 import { searchRowChanges } from '../../node/validator/api/row-changes.ts';
 import { tableReader } from '../../node/validator/api/table-pages.ts';
 import type { NodeTables } from '../../node/validator/tables/node-tables.ts';
-import { shortened } from '../../pages/explorer/workers/call-changes.ts';
-import { type RowPosition, rowHistory } from '../../pages/explorer/workers/row-history.ts';
+import { versionsToRerun } from '../../pages/explorer/workers/call-changes.ts';
+import {
+  type RowHistory,
+  type RowPosition,
+  rowHistory,
+} from '../../pages/explorer/workers/row-history.ts';
 import { sameBytes } from '../../protocol/bytes.ts';
+import { groupWriter } from '../../protocol/ledger/tables/order-store.ts';
 import { transitionCountMax } from '../../protocol/ledger/tables/store.ts';
 import { witnessOf } from '../../protocol/table/trie/witness.ts';
 import { TableWorld } from '../support/tables/world.ts';
@@ -20,6 +25,7 @@ const key = 'a/1';
 const { signal } = new AbortController();
 const proof = new Uint8Array(0);
 const noLimits = { transitions: Infinity, ms: Infinity };
+const noStepLimits = { transitions: Infinity, versions: Infinity, messages: Infinity };
 
 type Step = number | null | 'other' | 'fail' | 'convert';
 type Change = readonly [version: number, before: string | null, after: string | null];
@@ -152,17 +158,44 @@ test('a request lists at most ten changes', async () => {
 test('a history is cut where its groups have enough messages to rerun, and continues there', async () => {
   const { read } = scene(life, { separator: '/' });
   const whole = await read();
-  expect(shortened(whole, 1), 'an edit is not run again').toBe(whole);
+  const shortened = (history: RowHistory, messages: number) =>
+    versionsToRerun({ record: async () => null }, history, true, { ...noStepLimits, messages });
+  expect(await shortened(whole, 1), 'an edit is not run again').toEqual(whole);
   const changes = whole.changes.map((one) => ({
     ...one,
     transition: { ...one.transition, group: true, messages: 10 },
   }));
   for (const count of [1, 2, 3, 4]) {
-    const first = shortened({ ...whole, changes }, 10 * count);
+    const first = await shortened({ ...whole, changes }, 10 * count);
     expect(first).toMatchObject({ changes: changes.slice(0, count), end: 'limit' });
     expect((await read(first.oldest)).changes).toEqual(whole.changes.slice(count));
   }
-  expect(shortened({ ...whole, changes }, 50)).toEqual({ ...whole, changes });
+  expect(await shortened({ ...whole, changes }, 50)).toEqual({ ...whole, changes });
+});
+
+test('groups that left the row as it was are run again too, in steps that skip none', async () => {
+  const { world, table, read } = scene(life, { separator: '/' });
+  const records = world.records(table);
+  const rerunNumbers = async (messages: number, limits: object, lost = -1) => {
+    const record = async (number: number) =>
+      number === lost
+        ? null
+        : { record: { ...records[number]!, writer: groupWriter, messages }, proof };
+    const numbers: number[][] = [];
+    let part: RowHistory | undefined;
+    do {
+      const net = await read(part?.oldest);
+      part = await versionsToRerun({ record }, net, false, { ...noStepLimits, ...limits });
+      numbers.push(part.changes.map(({ transition }) => transition.number));
+    } while (part.end === 'limit');
+    return numbers.map((step) => step.join(' '));
+  };
+  expect(await rerunNumbers(2, {})).toEqual(['10 9 8 7 6 5 3 2 1 0']);
+  expect(await rerunNumbers(1, {}), 'one message cannot undo itself').toEqual(['9 8 6 3 1']);
+  expect(await rerunNumbers(2, { transitions: 4 })).toEqual(['10 9 8 7', '6 5 3', '2 1 0']);
+  expect(await rerunNumbers(2, { versions: 6 })).toEqual(['10 9 8 7 6 5', '3 2 1 0']);
+  expect(await rerunNumbers(2, { messages: 6 })).toEqual(['10 9 8 7 6 5', '3 2 1 0']);
+  expect(await rerunNumbers(2, {}, 5), 'a record has expired').toEqual(['10 9 8 7 6']);
 });
 
 test('a version that expires after the search shortens the history', async () => {

@@ -18,20 +18,23 @@ const endTexts: Readonly<Record<CallHistory['end'], string>> = {
     'The node cannot provide the rows of earlier versions. Validators keep them for at most a day.',
 };
 
-export function History({
-  address,
-  rowKey,
-}: {
-  readonly address: string;
-  readonly rowKey: string;
-}) {
-  const [earlier, setEarlier] = useState<readonly CallHistory[]>([]);
+const newSearch = { earlier: [] as readonly CallHistory[], isQuick: false };
+
+type HistoryProps = { readonly address: string; readonly rowKey: string };
+
+export function History({ address, rowKey }: HistoryProps) {
+  const [{ earlier, isQuick }, setSearch] = useState(newSearch);
   const part = useLoad(`${earlier.length}`, (signal) => {
-    const task = { table: address, key: rowKey, from: earlier.at(-1)?.oldest };
+    const task = { table: address, key: rowKey, from: earlier.at(-1)?.oldest, isQuick };
     return perform('tables.js', 'history', task, { signal });
   });
   const parts = part.data ? [...earlier, part.data] : earlier;
   const entries = parts.flatMap(({ changes }) => changes);
+  const more = (text: string, quick: boolean) => (
+    <button type="button" onClick={() => setSearch({ earlier: parts, isQuick: quick })}>
+      {text}
+    </button>
+  );
   const cellsOf = ({ transition, call, before, after }: HistoryEntry) => [
     <a href={links.version(address, transition.after!.version)}>
       {figure(transition.after!.version)}
@@ -69,19 +72,17 @@ export function History({
                   Searched from version {figure(parts[0]!.newest.version)} back to version{' '}
                   {figure(oldest.version)}. {endTexts[end]}
                 </span>
-                {end === 'limit' && (
-                  <button type="button" onClick={() => setEarlier(parts)}>
-                    Search further back
-                  </button>
-                )}
+                {end === 'limit' && more('Search further back', isQuick)}
+                {end === 'limit' && !isQuick && more('Search faster', true)}
               </p>
             )}
           </Loaded>
         </div>
         <p class="hint">
-          The row is verified before and after each listed version. {rerunText} A version that left
-          the row as it was is not listed, and the node could hide versions whose changes cancel
-          each other out. Unchanged fields are left out.
+          The row is verified before and after each listed version. {rerunText} The node could hide
+          versions whose changes cancel each other out.{' '}
+          {isQuick && 'The faster search skips versions that left the row as it was. '}
+          Unchanged fields are left out.
         </p>
         <SignatureHint messages={entries.flatMap(({ call }) => call ?? [])} />
       </Card>

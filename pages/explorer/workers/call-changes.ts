@@ -1,4 +1,5 @@
 /** Attributes changes to the calls that made them, by running their versions again. */
+import { transitionView } from '../../../node/api-schema/table-views.ts';
 import type { TextChange } from '../../../node/client/feed/format-replica.ts';
 import { recordDetails, type VersionDetails } from '../../../node/client/feed/one-version.ts';
 import { programLoader } from '../../../node/client/feed/replay.ts';
@@ -7,8 +8,8 @@ import type { TableSession } from '../../../node/client/tables/session.ts';
 import { callsOf, provedTransition, type TableCall } from './calls.ts';
 import type { PastChange, RowHistory } from './row-history.ts';
 
-/** One step of a history ends once it has rerun this many messages, which bounds its time and its length. */
-const rerunMessageCountMax = 2_048;
+/** One step of a history ends at any of these, which bounds its time and its length. */
+const stepLimits = { transitions: 256, versions: 32, messages: 2_048 };
 
 /** `line` is 0 in the net change of an order of steps, a batch or an edit. `operation` is the key of the line. */
 export type CallRowChange = TextChange & {
@@ -39,8 +40,6 @@ export type CallHistory = Omit<RowHistory, 'changes'> & {
   readonly changes: readonly HistoryEntry[];
 };
 
-type RowName = { readonly table: Uint8Array; readonly key: string };
-
 /** The latest first. Null if the version cannot be run again. */
 async function entriesOf(
   session: TableSession,
@@ -48,35 +47,49 @@ async function entriesOf(
   key: string,
   net: PastChange,
 ): Promise<readonly HistoryEntry[] | null> {
-  const { transition } = net;
-  const { record, read } = await provedTransition(session, deps.table, transition.number);
+  const { record, read } = await provedTransition(session, deps.table, net.transition.number);
   const calls = callsOf(read);
-  if (!transition.group) return [{ ...net, call: calls[0]! }];
+  if (!net.transition.group) return [{ ...net, call: calls[0]! }];
   const source = { ...deps.source, input: async () => read.input };
   const details = await recordDetails({ ...deps, source }, record);
   if (details.omitted !== null) return null;
-  const callAt = new Map(calls.map((call) => [`${call.order}.${call.line}`, call]));
-  return byCall(details)
-    .changes.filter((change) => change.key === key)
-    .map(({ before, after, place, line }) => ({
-      transition,
-      before,
-      after,
-      call: callAt.get(`${place}.${line}`)!,
-    }))
-    .reverse();
+  const own = byCall(details).changes.filter((change) => change.key === key);
+  return own.reverse().map(({ before, after, place, line }) => {
+    const call = calls.find((one) => one.order === place && one.line === line)!;
+    return { ...net, before, after, call };
+  });
 }
 
-/** Ends a history with the version at which its groups reach this many messages. The reader can continue it. */
-export function shortened(history: RowHistory, messageCountMax = rerunMessageCountMax): RowHistory {
+/**
+ * The node names only versions with a net change. Unless `isQuick`, this adds every other group of several
+ * messages, whose changes of the row may cancel out. It ends at a limit, where the reader can continue.
+ */
+export async function versionsToRerun(
+  source: Pick<FeedSource, 'record'>,
+  history: RowHistory,
+  isQuick: boolean,
+  limits = stepLimits,
+): Promise<RowHistory> {
+  const listed = new Map(history.changes.map((one) => [one.transition.number, one]));
+  const changes: PastChange[] = [];
+  let oldest = history.newest;
   let messageCount = 0;
-  for (const [at, { transition, before: value }] of history.changes.slice(0, -1).entries()) {
+  for (let next = oldest.next - 1; next >= history.oldest.next; next--) {
+    const net = listed.get(next);
+    if (isQuick && !net) continue;
+    const isFar = !isQuick && history.newest.next - next > limits.transitions;
+    if (isFar || changes.length === limits.versions || messageCount >= limits.messages)
+      return { ...history, changes, oldest, end: 'limit' };
+    const found = net ? null : await source.record(next);
+    const transition = found ? transitionView(found.record) : net?.transition;
+    if (!transition) return { ...history, changes, oldest, end: 'expiry' };
+    const change = net ?? { transition, before: oldest.value, after: oldest.value };
+    oldest = { version: transition.before.version, next, value: change.before };
+    if (!net && !(transition.group && transition.after && transition.messages > 1)) continue;
+    changes.push(change);
     if (transition.group) messageCount += transition.messages;
-    if (messageCount < messageCountMax) continue;
-    const oldest = { version: transition.before.version, next: transition.number, value };
-    return { ...history, changes: history.changes.slice(0, at + 1), oldest, end: 'limit' };
   }
-  return history;
+  return { ...history, changes };
 }
 
 /**
@@ -86,7 +99,7 @@ export function shortened(history: RowHistory, messageCountMax = rerunMessageCou
 export async function callHistory(
   session: TableSession,
   source: FeedSource,
-  { table, key }: RowName,
+  { table, key }: { readonly table: Uint8Array; readonly key: string },
   history: RowHistory,
 ): Promise<CallHistory> {
   const { sandboxFor, close } = programLoader(session, source);

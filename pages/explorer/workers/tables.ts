@@ -30,7 +30,7 @@ import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { linesOfBytes } from '../../../protocol/table/row.ts';
 import { clientOf, type NodeAccess } from '../access.ts';
-import { byCall, callHistory, shortened } from './call-changes.ts';
+import { byCall, callHistory, versionsToRerun } from './call-changes.ts';
 import {
   type CallName,
   type ListedTransition,
@@ -45,7 +45,7 @@ import { rowMessages } from './row-messages.ts';
 import { report, serveTasks } from './serve.ts';
 
 type RowName = { readonly table: string; readonly key: string; readonly at: number | undefined };
-type HistoryName = Omit<RowName, 'at'> & { readonly from: RowPosition | undefined };
+type HistoryName = Omit<RowName, 'at'> & { from: RowPosition | undefined; isQuick: boolean };
 type MessagesName = Omit<RowName, 'at'> & { readonly before: number };
 type RangeName = {
   readonly table: string;
@@ -158,12 +158,13 @@ const tasks = {
       otherCount: otherRowCount(proof, Number(value !== null)),
     };
   },
-  history: async ({ table: address, key, from }: HistoryName, access: NodeAccess) => {
+  history: async ({ table: address, key, from, isQuick }: HistoryName, access: NodeAccess) => {
     const session = await sessionOf(access);
     const table = unhex(address)!;
     const source = nodeSource(session, table);
-    const versions = await rowHistory(session, source, { table, key }, from);
-    return callHistory(session, source, { table, key }, shortened(versions));
+    const row = { table, key };
+    const net = await rowHistory(session, source, row, from);
+    return callHistory(session, source, row, await versionsToRerun(source, net, isQuick));
   },
   messages: async ({ table: address, key, before }: MessagesName, access: NodeAccess) => {
     const session = await sessionOf(access);

@@ -276,9 +276,13 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
         pay(own, other, 31),
       ],
     });
+    // This version leaves the row as it was.
+    await tables.apply(address, { messages: [pay(own, other, 5), pay(other, own, 5)] });
     const entry = (amount: number, before: number, after: number): string =>
       `dev0 [^{]*pay \\{"cents":${amount},[^}]*\\}\\s+cents ${before}\\s+cents ${after}\\s`;
     const entries = [
+      entry(5, cents - 36, cents - 31),
+      entry(5, cents - 31, cents - 36),
       entry(31, cents, cents - 31),
       entry(7, cents - 7, cents),
       entry(7, cents, cents - 7),
@@ -290,7 +294,7 @@ describe.skipIf(chromiumPath === null)('a table with a definition', () => {
     );
     expect(await card('History').innerText()).not.toContain('9999');
     await accessible('history');
-    await card('History').getByRole('link', { name: 'pay' }).first().click();
+    await card('History').getByRole('link', { name: 'pay' }).nth(2).click();
     await shows('Call', /Verified.*applied.*dev0.*cents 31.*Position\s+1\.4/s);
     expect(await savedProof()).toMatchObject({
       kind: 'outcome',
