@@ -45,7 +45,7 @@ import {
 } from './schema.ts';
 import { StoredReplica } from './stored-replica.ts';
 import { StoredTries } from './stored-tries.ts';
-import { MirrorViews } from './views.ts';
+import { type ViewEvents, viewUpdater } from './views.ts';
 
 /** Milliseconds of chain time between two stored heads, which prove the dates of a quiet table. */
 const headPauseMs = 3_600_000;
@@ -67,7 +67,8 @@ export type MirrorProgress = {
   readonly callsSince: number;
 };
 
-export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
+type SharedOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & ViewEvents;
+export type MirrorOptions = SharedOptions & {
   readonly open: () => Promise<MirrorDatabase>;
   /** The first version of a new mirror. Default: the latest. */
   readonly since?: number | undefined;
@@ -80,8 +81,6 @@ export type MirrorOptions = Pick<FeedOptions, 'once' | 'skipGaps'> & {
   readonly onMissingProofs?: ((version: number) => void) | undefined;
   /** Called if `once` ends while another connection keeps rows out of the SQLite file. */
   readonly onUnflushed?: (() => void) | undefined;
-  /** Called if the view of a collection cannot be updated, or can mislead. */
-  readonly onViewWarning?: ((text: string) => void) | undefined;
   /** Called before the database is opened again. */
   readonly onOutage?: ((error: TableError, pauseMs: number) => void) | undefined;
   /** Waits between two tries. Default: a timer. */
@@ -191,10 +190,10 @@ async function follow(
     if (since !== undefined && memory.first > since) options.onLaterStart?.(memory.first);
   }
   let savedMs = -Infinity;
-  const views = new MirrorViews({ session, table, database, prefix, warn: options.onViewWarning });
+  const updateViews = viewUpdater(session, database, { table, prefix }, options);
   const onCurrent = async ({ head: current, timeMs, proof }: FeedHead): Promise<void> => {
     const { version, isDeleted } = current;
-    await views.follow(current, timeMs);
+    await updateViews(current, timeMs);
     if (!isDeleted && timeMs >= savedMs + headPauseMs) {
       const row = [version, new Date(timeMs).toISOString(), proof];
       await database.query(

@@ -19,9 +19,6 @@ export type ViewObject = {
   readonly body: string;
 };
 
-/** Expressions for a JSON value. `type` is NULL if the value is missing. */
-type JsonSql = { readonly type: string; readonly value: string };
-
 /** Except for `text` and `name`, the arguments that are strings are expressions. */
 type ViewDialect = {
   readonly text: (text: string) => string;
@@ -33,7 +30,8 @@ type ViewDialect = {
   /** A part of an id after the first, from 1. */
   readonly laterPart: (at: number) => string;
   readonly integer: (text: string) => string;
-  readonly field: (field: string | null) => JsonSql;
+  /** `type` is NULL if the value is missing. */
+  readonly field: (field: string | null) => { readonly type: string; readonly value: string };
   readonly constant: (json: string) => string;
   readonly typeNames: Readonly<Record<ValueColumn['type'], readonly string[]>>;
   readonly converted: (value: string, type: ValueColumn['type']) => string;
@@ -121,9 +119,8 @@ function idExpressions(sql: ViewDialect, { name, ids }: SqlCollection): readonly
         : sql.unescaped(`replace(replace(${first}, '%2F', '/'), '%25', '%')`);
     if (type === 'string') return text;
     const number = sql.integer(text);
-    return at === 0
-      ? number
-      : `case when ${text} like '-%' then -${number} - ${2 ** 53} else ${number} end`;
+    if (at === 0) return number;
+    return `case when ${text} like '-%' then -${number} - ${2 ** 53} else ${number} end`;
   });
 }
 
@@ -146,15 +143,19 @@ function valueExpression(sql: ViewDialect, collection: SqlCollection, column: Va
     ...collection.formerFields.map((field) => `${sql.field(field).type} is not null`),
     ...collection.filledFields.map((field) => `${sql.field(field).type} is null`),
   ].join(' or ');
-  return sql.converted(
-    isOld ? `(case when ${isOld} then ${failure} else ${value} end)` : `(${value})`,
-    type,
-  );
+  const checked = isOld ? `case when ${isOld} then ${failure} else ${value} end` : value;
+  return sql.converted(`(${checked})`, type);
 }
 
 /** The mirror's own SQL tables whose names a collection can have. */
 const takenNames = ['rows', 'changes', 'messages', 'versions', 'heads', 'separators'];
 const indexSuffix = '_by_id';
+
+export function viewName(prefix: string, { name }: SqlCollection): string {
+  const lower = name.toLowerCase();
+  const full = `${prefix}_${lower}${takenNames.includes(lower) ? '_view' : ''}`;
+  return full.slice(0, sqlNameBytesMax - indexSuffix.length);
+}
 
 export function viewObjects(
   dialect: MirrorDatabase['dialect'],
@@ -163,9 +164,7 @@ export function viewObjects(
 ): readonly ViewObject[] {
   const sql = { sqlite, postgres }[dialect];
   const { name, ids, columns, isOpen, moveKeys } = collection;
-  const lower = name.toLowerCase();
-  const full = `${prefix}_${lower}${takenNames.includes(lower) ? '_view' : ''}`;
-  const view = full.slice(0, sqlNameBytesMax - indexSuffix.length);
+  const view = viewName(prefix, collection);
   const idTexts = idExpressions(sql, collection);
   const outputs = [
     ...ids.map((id, at) => `${idTexts[at]} as ${id.name}`),
@@ -184,11 +183,7 @@ export function viewObjects(
       : `${guard} cross join ${prefix}_rows where pending is null and ${range}`;
   const keys = idTexts.map((text) => `(${text})`).join(', ');
   return [
-    {
-      kind: 'view',
-      name: view,
-      body: `as select ${outputs.join(', ')} from ${source}`,
-    },
+    { kind: 'view', name: view, body: `as select ${outputs.join(', ')} from ${source}` },
     { kind: 'index', name: view + indexSuffix, body: `on ${prefix}_rows (${keys}) where ${range}` },
   ];
 }

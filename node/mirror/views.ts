@@ -8,7 +8,7 @@ import { sha256 } from '@noble/hashes/sha2.js';
 import { hex, utf8 } from '../../protocol/bytes.ts';
 import { separatorOf, type TableHead } from '../../protocol/ledger/tables/store.ts';
 import { backoffMs } from '../base/async.ts';
-import { plainText } from '../base/text.ts';
+import { plainText, withoutRepeats } from '../base/text.ts';
 import type { TableSession } from '../client/tables/session.ts';
 import { outlinedProgram } from '../client/typed/program-outline.ts';
 import {
@@ -19,7 +19,7 @@ import {
 import { quoted, TableError } from '../verifier/tables/error.ts';
 import { inTransaction, type MirrorDatabase } from './database.ts';
 import { storageOf } from './destination.ts';
-import { type ViewObject, viewObjects } from './view-sql.ts';
+import { type ViewObject, viewName, viewObjects } from './view-sql.ts';
 
 /** The pauses after failures, and between two checks that find nothing wrong. */
 const pauseMs = { first: 10_000, most: 3_600_000 };
@@ -88,16 +88,10 @@ export async function updateViews(
       ...(isPostgres ? [`comment on ${kind} ${name} is '${mark}'`] : []),
     ];
     // If columns are only added, this keeps the view's grants, and the views that depend on it.
-    if (
-      isPostgres &&
-      old?.kind === 'view' &&
-      (await attempt(database, create('create or replace'))) === null
-    )
-      continue;
-    const reason = await attempt(database, [
-      ...(old ? [`drop ${old.kind} ${name}`] : []),
-      ...create('create'),
-    ]);
+    const mayReplace = isPostgres && old?.kind === 'view';
+    if (mayReplace && (await attempt(database, create('create or replace'))) === null) continue;
+    const drop = old ? [`drop ${old.kind} ${name}`] : [];
+    const reason = await attempt(database, [...drop, ...create('create')]);
     if (reason !== null)
       failures.push(`cannot ${old ? 'update' : 'create'} the ${kind} ${name}: ${reason}`);
   }
@@ -125,61 +119,47 @@ export async function roundingWarnings(
   );
 }
 
-type ViewDeps = {
-  readonly session: TableSession;
-  readonly table: Uint8Array;
-  readonly database: MirrorDatabase;
-  readonly prefix: string;
-  readonly warn: ((text: string) => void) | undefined;
+export type ViewEvents = {
+  /** Called with the names of the collections' views, once they match a program. */
+  readonly onViews?: ((names: readonly string[]) => void) | undefined;
+  /** Called once with each reason why a view cannot be updated, or can mislead. */
+  readonly onViewWarning?: ((text: string) => void) | undefined;
 };
 
-/** Follows the program of a table. It gives each warning once. */
-export class MirrorViews {
-  readonly #deps: ViewDeps;
-  readonly #warned = new Set<string>();
-  #programId = '';
-  #dueMs = -Infinity;
-  #failureCount = 0;
-
-  constructor(deps: ViewDeps) {
-    this.#deps = deps;
-  }
-
-  /** Call this when the mirror has the rows of a head. */
-  async follow(head: TableHead, timeMs: number): Promise<void> {
+/** Follows the program of a table. Call the result when the mirror has the rows of a head. */
+export function viewUpdater(
+  session: TableSession,
+  database: MirrorDatabase,
+  { table, prefix }: { readonly table: Uint8Array; readonly prefix: string },
+  { onViews, onViewWarning }: ViewEvents,
+): (head: TableHead, timeMs: number) => Promise<void> {
+  const warn = withoutRepeats((text) => onViewWarning?.(plainText(text, 1_000)));
+  let last = { programId: '', dueMs: -Infinity, failureCount: 0 };
+  return async (head, timeMs) => {
     const programId = head.program === null ? '' : hex(head.program);
-    if (head.isDeleted || (programId === this.#programId && timeMs < this.#dueMs)) return;
-    const { database, prefix, warn } = this.#deps;
-    const failures: string[] = [];
-    const all = await this.#collectionsAt(head).catch((error: Error) => {
-      this.#deps.session.signal.throwIfAborted();
-      failures.push(`cannot update the views: ${error.message}`);
-      return null;
-    });
-    const collections = all?.slice(0, collectionCountMax) ?? [];
-    if (all !== null) failures.push(...(await updateViews(database, prefix, collections)));
-    const warnings = [
-      ...failures.map((text) => `${text}; the mirror continues, and will try again`),
-      ...collections.flatMap((one) =>
-        one.hasOpaqueMigration ? opaqueMigrationText(one.name) : [],
-      ),
-      ...(all?.[collectionCountMax]
-        ? [`only the first ${collectionCountMax} collections have views`]
-        : []),
-      ...(collections.length > 0 ? await roundingWarnings(database, prefix) : []),
-    ];
-    for (const text of warnings.filter((one) => !this.#warned.has(one))) {
-      this.#warned.add(text);
-      warn?.(plainText(text, 1_000));
-    }
-    this.#programId = programId;
-    this.#failureCount = failures.length === 0 ? 0 : this.#failureCount + 1;
-    this.#dueMs = timeMs + backoffMs(this.#failureCount || Infinity, pauseMs.first, pauseMs.most);
-  }
+    if (head.isDeleted || (programId === last.programId && timeMs < last.dueMs)) return;
+    const all = await collectionsAt(session, table, head).catch((error: Error) => error);
+    session.signal.throwIfAborted();
+    const collections = all instanceof Error ? [] : all.slice(0, collectionCountMax);
+    const failures =
+      all instanceof Error
+        ? [`cannot update the views: ${all.message}`]
+        : await updateViews(database, prefix, collections);
+    for (const text of failures) warn(`${text}; the mirror continues, and will try again`);
+    for (const one of collections) if (one.hasOpaqueMigration) warn(opaqueMigrationText(one.name));
+    if (collectionCountMax in all)
+      warn(`only the first ${collectionCountMax} collections have views`);
+    if (collections.length > 0) (await roundingWarnings(database, prefix)).forEach(warn);
+    const isNew = programId !== last.programId || last.failureCount > 0;
+    if (isNew && failures.length === 0 && collections.length > 0)
+      onViews?.(collections.map((one) => viewName(prefix, one)));
+    const failureCount = failures.length === 0 ? 0 : last.failureCount + 1;
+    const dueMs = timeMs + backoffMs(failureCount || Infinity, pauseMs.first, pauseMs.most);
+    last = { programId, dueMs, failureCount };
+  };
+}
 
-  async #collectionsAt(head: TableHead): Promise<readonly SqlCollection[]> {
-    const { session, table } = this.#deps;
-    const found = separatorOf(head) === '/' ? await outlinedProgram(session, table, head) : null;
-    return collectionsOf(found?.outline ?? null);
-  }
+async function collectionsAt(session: TableSession, table: Uint8Array, head: TableHead) {
+  const found = separatorOf(head) === '/' ? await outlinedProgram(session, table, head) : null;
+  return collectionsOf(found?.outline ?? null);
 }

@@ -143,6 +143,7 @@ export const tableMirror = defineCommand({
           output.warn(
             "another program is using the database, so its latest rows are still in its -wal file; copy it with SQLite's .backup",
           ),
+        onViews: (names) => output.note(`the collections have the views ${names.join(', ')}`),
         onViewWarning: output.warn,
         onOutage: ({ message }, pauseMs) =>
           output.warn(`${message}; connecting again in ${pauseMs / 1_000} s`),

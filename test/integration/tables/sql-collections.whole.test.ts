@@ -196,14 +196,19 @@ test('views and earlier versions follow a deployment', async () => {
   await anwansi('table call bank load --from accounts.csv --key name');
   const { version } = (await anwansi('table status bank --json')).document.data;
   await anwansi('table call bank pay {"from":"ama","to":"ama"}');
+  const notes: string[] = [];
   const viewed = async (name: string) => {
-    await anwansi('table mirror bank bank.db --once');
+    notes.push((await anwansi('table mirror bank bank.db --once')).err);
     const database = await openDatabase(path('bank.db'), 'read');
     return database.query(`select * from bank_${name}`).finally(database.close);
   };
   expect(await viewed('accounts')).toEqual([{ id: 'ama', branch: 'north', cents: 7 }]);
   await anwansi('table deploy bank --program after.wasm');
   expect(await viewed('customers')).toEqual([{ id: 'ama', branch: 'north', balance: 7 }]);
+  expect(notes).toEqual([
+    expect.stringMatching(/have the views .*bank_accounts/),
+    expect.stringMatching(/have the views .*bank_customers/),
+  ]);
   await expect(viewed('accounts')).rejects.toThrow('no such table');
   expect((await anwansi('sql --table bank --local', 'select balance from customers')).out).toBe(
     'balance\n7\n',
