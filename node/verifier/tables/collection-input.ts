@@ -122,10 +122,8 @@ export function collectionFile(
     checkCast: (column) => {
       if (!hugeKeys.has(column)) return;
       const problem = `the row ${quoted(hugeKeys.get(column)!)} has more than 64 bits in the column ${quoted(column)}, which CAST would change`;
-      throw new SqlError(
-        'SQL_CELL',
-        `${problem}; write x::decimal(38, 0) or x::bigint instead of CAST`,
-      );
+      const advice = 'write x::decimal(38, 0) or x::bigint instead of CAST';
+      throw new SqlError('SQL_CELL', `${problem}; ${advice}`);
     },
     notes: hasOpaqueMigration ? [opaqueMigrationText(name)] : [],
   };

@@ -91,11 +91,10 @@ export async function sideFileEvidence(
   if (saved === null)
     return refused(fails('TABLE_PROOF_MALFORMED', 'the .table file is truncated or damaged'));
   const versions: SavedVersion[] = [];
-  const owners: string[] = [];
+  const described: { readonly label: string; readonly read: ReadCollections }[] = [];
   const parts: SignedPiece[] = [];
   const bounds: ErrorBound[] = [];
   const cautions: string[] = [];
-  const read: ReadCollections[] = [];
   for (const { proof, list, ...rest } of saved) {
     const { proved, code, findings, state } = auditVersion(proof, request);
     if (proved === null) {
@@ -113,17 +112,16 @@ export async function sideFileEvidence(
       return refused(
         fails('TABLE_PROOF_MALFORMED', "the list of pages does not match the table's root hash"),
       );
-    const found = rest.names
-      ? readCollections(rest as SavedCollections, name, program)
-      : noCollections;
-    if (found === null)
+    const read = rest.names
+      ? readCollections(rest as SavedCollections, name, program, cautions)
+      : [];
+    if (read === null)
       return refused(
         fails('TABLE_PROOF_MALFORMED', "the collections are not those of the table's program"),
       );
-    read.push(found);
-    if (!found.isProved) cautions.push(unprovedCaution(name, found));
     versions.push({ table: proved.table, name, version, root, ...layout });
-    owners.push(hex(owner));
+    const label = `${versionText(versions.at(-1)!)} (${hex(proved.table)}, owner ${hex(owner)}, root ${idText(root)})`;
+    described.push({ label, read });
     const table = `the table ${oneLine(JSON.stringify(name))}`;
     // A query names its tables without their owners, and ignores case.
     parts.push({
@@ -138,9 +136,13 @@ export async function sideFileEvidence(
   if (exported.value === null) return refused(exported);
   const tables = versions.map((version, at) => {
     const { file, page = fetchedPages(version, request) } = exported.value!.get(version) ?? {};
-    const label = `${versionText(version)} (${hex(version.table)}, owner ${owners[at]}, root ${idText(version.root)})`;
+    const { label, read } = described[at]!;
     const table = { ...version, label, exported: file, page };
-    return { ...table, collections: collectionCopies(table, read[at]!) };
+    const copies = read.map(({ name, collection, isProved }) => {
+      const file = collectionFile(table, collection, isProved);
+      return [name, { file, label: `the collection ${collection.name} in ${label}` }] as const;
+    });
+    return { ...table, collections: new Map(copies) };
   });
   for (const version of versions.filter((one) => !exported.value!.get(one)?.isConfirmed))
     cautions.push(
@@ -149,19 +151,15 @@ export async function sideFileEvidence(
   return { findings: [], tables, parts, bounds, cautions };
 }
 
-type ReadCollections = {
-  readonly byName: ReadonlyMap<string, SqlCollection>;
-  /** Whether the program carries its outline. */
-  readonly isProved: boolean;
-};
-
-const noCollections: ReadCollections = { byName: new Map(), isProved: true };
+/** `name` is the one in the query. `isProved` says whether the program carries its outline. */
+type ReadCollections = readonly { name: string; collection: SqlCollection; isProved: boolean }[];
 
 /** Null unless the program is the installed one, and each name means one of its collections. */
 function readCollections(
   { program, described, names }: SavedCollections,
   table: string,
   installed: Uint8Array | null,
+  cautions: string[],
 ): ReadCollections | null {
   if (installed === null || !sameBytes(blobCid(program), installed)) return null;
   const carried = carriedOutline(program);
@@ -170,21 +168,12 @@ function readCollections(
   const all = collectionsOf(carried ?? { ...claimed, shapes: undefined });
   const found = names.map((name) => collectionsNamed(name, table, all));
   if (found.some(({ length }) => length !== 1)) return null;
-  return {
-    byName: new Map(names.map((name, at) => [name, found[at]![0]!])),
+  if (carried === null) cautions.push(unprovedCaution(table, found.flat()));
+  return names.map((name, at) => ({
+    name,
+    collection: found[at]![0]!,
     isProved: carried !== null,
-  };
-}
-
-function collectionCopies(
-  table: InputVersion & Pick<NetworkTable, 'label'>,
-  { byName, isProved }: ReadCollections,
-): NetworkTable['collections'] {
-  const copyOf = (one: SqlCollection) => ({
-    file: collectionFile(table, one, isProved),
-    label: `the collection ${one.name} in ${table.label}`,
-  });
-  return new Map([...byName].map(([name, one]) => [name, copyOf(one)]));
+  }));
 }
 
 /** The table whose collection a query reads under a name. A table of that name comes first. */
@@ -196,10 +185,8 @@ export function tableOfCollection(
   return tables.find(({ collections }) => collections.has(name));
 }
 
-function unprovedCaution(table: string, { byName }: ReadCollections): string {
-  const ids = [...byName.values()].map(
-    (one) => `${one.name} (${one.ids.map(({ type }) => type).join(', ')})`,
-  );
+function unprovedCaution(table: string, read: readonly SqlCollection[]): string {
+  const ids = read.map((one) => `${one.name} (${one.ids.map(({ type }) => type).join(', ')})`);
   return `The program of the table ${oneLine(JSON.stringify(table))} carries no outline, so the submitter stated its migrations and the types of these ids: ${ids.join(', ')}. Compare them with its definition.`;
 }
 

@@ -12,7 +12,7 @@ import {
   collectionsOf,
   type SqlCollection,
 } from '../../../verifier/tables/collections.ts';
-import { hasNoRows, versionText } from '../../../verifier/tables/input.ts';
+import { hasNoRows, type SavedCollections, versionText } from '../../../verifier/tables/input.ts';
 import type { EngineContext } from '../../jobs/engine.ts';
 import {
   type InputTable,
@@ -36,12 +36,11 @@ export type NetworkRequest = {
 
 type DefinedTable = InputTable & {
   readonly collections: readonly SqlCollection[];
-  /** Absent if the table has no definition. */
-  readonly definition?: { readonly program: Uint8Array; readonly described: Uint8Array };
+  readonly definition?: Omit<SavedCollections, 'names'>;
 };
 
-async function withDefinition(table: InputTable): Promise<DefinedTable> {
-  const found = await outlinedProgram(table.session, table.address, table.entry);
+async function withDefinition(table: InputTable, isNeeded: boolean): Promise<DefinedTable> {
+  const found = isNeeded ? await outlinedProgram(table.session, table.address, table.entry) : null;
   if (found === null) return { ...table, collections: [] };
   const { program, outline } = found;
   const described = utf8(carriedOutline(program) === null ? JSON.stringify(outline) : '');
@@ -51,13 +50,8 @@ async function withDefinition(table: InputTable): Promise<DefinedTable> {
 const collectionsText = ({ name, collections }: DefinedTable): string =>
   `the table ${oneLine(name)} has the collections ${collections.map((one) => one.name).join(', ')}`;
 
-type CollectionSource = SqlSource & { readonly table: DefinedTable };
-
 /** Empty if no table has collections. @throws SqlError SQL_TABLE */
-function collectionSource(
-  name: string,
-  tables: readonly DefinedTable[],
-): readonly CollectionSource[] {
+function collectionSource(name: string, tables: readonly DefinedTable[]) {
   const defined = tables.filter(({ collections }) => collections.length > 0);
   const found = defined.flatMap((table) =>
     collectionsNamed(name, table.name, table.collections).map((collection) => {
@@ -99,10 +93,8 @@ export async function networkSources(
     );
   });
   // Other queries do not download the programs.
-  const tables: readonly DefinedTable[] =
-    others.length > 0 || request.listsCollections
-      ? await Promise.all(opened.map(withDefinition))
-      : opened.map((table) => ({ ...table, collections: [] }));
+  const needsPrograms = others.length > 0 || request.listsCollections === true;
+  const tables = await Promise.all(opened.map((one) => withDefinition(one, needsPrograms)));
   const collections = others.flatMap((name) => collectionSource(name, tables));
   const sources: SqlSource[] = collections.map(({ name, files }) => ({ name, files }));
   const used = tables.flatMap((table, at) => {

@@ -32,17 +32,18 @@ async function* indexedChanges(
   }
 }
 
-async function decisionsAt(
+/** The first decision that fits, of those that an entry's actor has signed in its block. */
+async function decisionAt(
   session: TableSession,
   table: Uint8Array,
   { height, actor }: AdminChangeView,
-): Promise<readonly SignedDecision[]> {
-  const found = await session.ask
-    .decisions(table, height, actor)
-    .catch(nullIfFailed(session.signal));
+  fits: (decision: SignedDecision) => boolean,
+): Promise<SignedDecision | undefined> {
+  const { ask, signal } = session;
+  const found = await ask.decisions(table, height, actor).catch(nullIfFailed(signal));
   return (found?.data ?? [])
     .flatMap((text) => readDecision(unhex(text)!, table, session) ?? [])
-    .filter(({ signer }) => hex(signer) === actor);
+    .find((one) => hex(one.signer) === actor && fits(one));
 }
 
 const idOf = ({ change }: SignedDecision): string => hex(decisionId(change));
@@ -63,12 +64,11 @@ export async function installingDecisions(
     if (action === 'configure') id = null;
     if (action === 'configure' ? !wanted.has(details.program) : details.id !== id) continue;
     if (requestsLeft-- === 0) break;
-    const decision: SignedDecision | undefined = (await decisionsAt(session, table, entry)).find(
-      (one) =>
-        id === null
-          ? one.change.program && cidView(one.change.program) === details.program
-          : idOf(one) === id,
-    );
+    const fits = (one: SignedDecision): boolean =>
+      id === null
+        ? !!one.change.program && cidView(one.change.program) === details.program
+        : idOf(one) === id;
+    const decision = await decisionAt(session, table, entry, fits);
     if (decision === undefined) continue;
     found.push(decision);
     id = idOf(decision);
@@ -103,7 +103,7 @@ async function settingsWithId(
 ): Promise<PendingChange['settings']> {
   for await (const entry of indexedChanges(session, table)) {
     if (entry.details.id !== id) continue;
-    const decision = (await decisionsAt(session, table, entry)).find((one) => idOf(one) === id);
+    const decision = await decisionAt(session, table, entry, (one) => idOf(one) === id);
     if (decision === undefined) return null;
     const { program, writers, control } = decision.change;
     return {
@@ -122,10 +122,10 @@ export function pendingChanges(
   approvals: readonly ApprovalView[],
   threshold: number,
 ): Promise<readonly PendingChange[]> {
-  const oldest = approvals.filter((one) => one === approvals.find(({ id }) => id === one.id));
   return Promise.all(
-    oldest.map(async ({ kind, id, owner, untilMs }) => {
-      const approvers = approvals.flatMap((one) => (one.id === id ? one.owner : []));
+    [...Map.groupBy(approvals, ({ id }) => id).values()].map(async (same) => {
+      const { kind, id, owner, untilMs } = same[0]!;
+      const approvers = same.map((one) => one.owner);
       const needed = Math.max(0, threshold - approvers.length);
       const settings = kind === 'configure' ? await settingsWithId(session, table, id) : null;
       return { kind, id, proposer: owner, approvers, needed, untilMs, settings };
