@@ -19,9 +19,9 @@ export function reportFinding(check: string, outcome: CheckOutcome<unknown>): Re
   return { check, status, code, because };
 }
 
-/** A `writer` is the submitter of a table's batch. */
+/** A `writer` is the submitter of a table's batch, and a `caller` that of one transaction. */
 export type AccountInRole = {
-  readonly role: 'submitter' | 'owner' | 'writer';
+  readonly role: 'submitter' | 'owner' | 'writer' | 'caller';
   readonly key: Uint8Array;
 };
 

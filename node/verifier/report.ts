@@ -128,6 +128,7 @@ export function conclude<Fields extends KindFields>(
     ...(asked.length === 0 ? [] : accounts.map(({ fact }) => fact)),
   ];
   const leadingCount = tableKinds.includes(fields.kind) ? 1 : askedFacts.length;
+  const isLeading = ({ name }: Fact, at: number): boolean => at < leadingCount || name === 'caller';
   return {
     ...fields,
     proved: isVerified ? fields.proved : null,
@@ -140,9 +141,9 @@ export function conclude<Fields extends KindFields>(
     failureText: outcome?.failure ?? null,
     result: outcome?.result ?? null,
     facts: [
-      ...askedFacts.slice(0, leadingCount),
+      ...askedFacts.filter(isLeading),
       ...(outcome?.facts ?? []),
-      ...askedFacts.slice(leadingCount),
+      ...askedFacts.filter((fact, at) => !isLeading(fact, at)),
       ...(validators === null ? [] : [validatorsFact(validators)]),
     ].flatMap(withEscapedWords),
     dependencies: asked.filter(isDependency),

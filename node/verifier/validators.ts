@@ -78,11 +78,14 @@ export function validatorsFact({ role, list, total }: VouchingValidators): Fact 
   const who = new Intl.ListFormat('en-GB').format([
     ...shown.map(({ name }) => quotedName(name)),
     ...(named.length > shown.length ? [`${named.length - shown.length} more`] : []),
-    ...(unnamed > 0 ? [`${unnamed} without a name in your trust file`] : []),
+    ...(unnamed > 0 ? [`${unnamed} that your trust file does not name`] : []),
   ]);
+  const share = `${list.length} of the ${total} validators`;
+  const text =
+    named.length > 0 ? `${who}, ${share}` : `${share}, which your trust file does not name`;
   return {
     name: 'validators',
-    text: `${capitalized(role)} by ${who}, ${list.length} of the ${total} validators`,
+    text: `${capitalized(role)} by ${text}`,
     details: shown.map(validatorText),
     doubtful: unnamed > 0,
   };

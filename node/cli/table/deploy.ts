@@ -37,8 +37,9 @@ export const tableDeploy = defineCommand({
           ...admittedProgram(await buildProject(context, await openProject(path))),
           name: path,
         });
-    await withApproval(context, values, dryRun ? 'read' : 'write', async (opened) => {
-      const deployed = await deployProgram(context, opened, program, { isDryRun: dryRun });
+    await withApproval(context, values, dryRun ? 'read' : 'write', async (opened, shownIds) => {
+      const options = { isDryRun: dryRun, shownIds };
+      const deployed = await deployProgram(context, opened, program, options);
       const summary = dryRun ? 'nothing was changed, because this is a dry run' : 'deployed';
       printResult(context, deployed, [`version ${deployed.version}: ${summary}`]);
     });

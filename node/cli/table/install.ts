@@ -23,6 +23,8 @@ export type Deployed = Omit<InstallPlan, 'head'> & {
 
 type DeployOptions = Pick<InstallOptions, 'isDryRun' | 'isDevelopment'> & {
   readonly settings?: TableSettings;
+  /** Receives the ids of the pending changes that the plan shows. */
+  readonly shownIds?: Set<string>;
 };
 
 /** Fewer rows take about a second, and need no progress. */
@@ -33,7 +35,7 @@ export async function deployProgram(
   { output }: Context,
   opened: Opened,
   program: Uint8Array,
-  { settings, isDryRun, isDevelopment }: DeployOptions = {},
+  { settings, isDryRun, isDevelopment, shownIds }: DeployOptions = {},
 ): Promise<Deployed> {
   // Loaded on demand, so that help is fast.
   const { installProgram } = await import('../../client/deploy/install.ts');
@@ -47,6 +49,7 @@ export async function deployProgram(
     planned = { isInstalled, steps: [...first, ...steps], pending };
     for (const step of planned.steps) output.note(`plan: ${withoutControls(step)}`);
     notePending(output, pending ?? [], opened, head, program);
+    for (const { id } of pending ?? []) shownIds?.add(id);
     if (isDryRun) return;
     output.writing(true);
     output.repeating(() => 'Run the command again to continue. That is always safe.');

@@ -5,6 +5,7 @@ import type { PendingChange } from '../../client/tables/admin/decisions.ts';
 import { howMany } from '../../client/tables/text.ts';
 import { accountText } from '../../verifier/submitters.ts';
 import { shortened } from '../connection/connect.ts';
+import type { Context } from '../frame/command.ts';
 import { type Opened, printResult, withTables } from './open.ts';
 
 function settingLines({ kind, settings }: PendingChange, trust: Trust | null): readonly string[] {
@@ -54,13 +55,19 @@ export async function pendingOf({
 
 /** Like `withTables`, for a change that may need other owners. An approval that is recorded is a success. */
 export function withApproval<T>(
-  ...[context, values, use, work]: Parameters<typeof withTables<T>>
+  context: Context,
+  values: Parameters<typeof withTables>[1],
+  use: 'read' | 'write',
+  work: (opened: Opened, shownIds: Set<string>) => Promise<T>,
 ): Promise<T | undefined> {
+  // The result does not repeat the changes that a plan has shown.
+  const shownIds = new Set<string>();
   return withTables(context, values, use, (opened) =>
-    work(opened).catch(async (error: unknown) => {
+    work(opened, shownIds).catch(async (error: unknown) => {
       if (!(error instanceof ProtocolError) || error.code !== 'TABLE_APPROVAL_PENDING') throw error;
       const pending = await pendingOf(opened);
-      const lines = (pending ?? []).flatMap((one) => pendingLines(one, opened.session.trust));
+      const unseen = (pending ?? []).filter(({ id }) => !shownIds.has(id));
+      const lines = unseen.flatMap((one) => pendingLines(one, opened.session.trust));
       printResult(context, { approvalPending: true, pending }, [error.message, ...lines]);
       context.output.note('The change takes effect when enough other owners run the same command.');
       return undefined;

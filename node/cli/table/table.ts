@@ -224,7 +224,7 @@ const configure = defineCommand({
       );
     if (values.unchecked && program === undefined)
       throw usageError('--unchecked needs --program', 'Leave out --unchecked.');
-    return withApproval(context, values, 'write', async (opened) => {
+    return withApproval(context, values, 'write', async (opened, shownIds) => {
       const { tables, table, genesis } = opened;
       const before = await tables.status(table);
       const settings = {
@@ -233,7 +233,7 @@ const configure = defineCommand({
         unchecked: values.unchecked,
       };
       const module = program === undefined ? undefined : await programOf(program, context);
-      if (module) await deployProgram(context, opened, module, { settings });
+      if (module) await deployProgram(context, opened, module, { settings, shownIds });
       const view = module
         ? await tables.status(table)
         : await tables.configure(table, { ...settings, program: module });

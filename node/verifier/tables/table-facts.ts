@@ -54,7 +54,9 @@ export function controlFacts(
 export function tableAccounts(proved: TaggedProof): readonly AccountInRole[] {
   if ('head' in proved) return [{ role: 'owner', key: proved.head.owner }];
   const owner = { role: 'owner', key: proved.record.owner } as const;
-  return isGroup(proved.record) ? [owner] : [owner, { role: 'writer', key: proved.record.writer }];
+  const key = proved.record.writer;
+  if (proved.kind === 'outcome') return [owner, { role: 'caller', key }];
+  return isGroup(proved.record) ? [owner] : [owner, { role: 'writer', key }];
 }
 
 export function outcomeFacts(
@@ -249,7 +251,7 @@ function callTexts({ operation, input, id, createdMs, signed }: CallWords): Repo
   };
 }
 
-export function messageOutcome(proved: ProvedAs<'outcome'>, trust: Trust | null): ProvedOutcome {
+export function messageOutcome(proved: ProvedAs<'outcome'>): ProvedOutcome {
   const { record, order, line, key, message } = proved;
   const words = callWords(proved);
   const { title, texts, ...end } = endOfMessage(proved, words);
@@ -257,7 +259,6 @@ export function messageOutcome(proved: ProvedAs<'outcome'>, trust: Trust | null)
     ...end,
     title: `${title} in version ${record.version + 1}`,
     facts: factsOf({
-      caller: accountText(hex(record.writer), trust),
       began: dateText(record.timeMs),
       line: `${line} of ${record.messages}, in ${orderText(record, order)}`,
       ...(words === null ? { key: JSON.stringify(key), message } : callTexts(words)),

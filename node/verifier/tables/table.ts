@@ -86,7 +86,7 @@ export async function tableEvidence(
       ...controlFacts(entryOf(proved), request.trust),
       ...compared.rows,
     ],
-    outcome: tableOutcome(proved, state!.proved!, compared.findings, request.trust),
+    outcome: tableOutcome(proved, state!.proved!, compared.findings),
     notes: compared.notes,
   };
 }
@@ -242,14 +242,13 @@ function tableOutcome(
   proved: TaggedProof,
   entry: ProvedEntry,
   findings: readonly ReportFinding[],
-  trust: VerifyRequest['trust'],
 ): ProvedOutcome {
   if (proved.kind === 'range') return rangeOutcome(proved, entry);
   const rerun = findings
     .filter(({ check }) => check === 'reexecution')
     .map(({ because }) => ({ name: 'run again', text: sentence(because) }));
   if (proved.kind === 'outcome') {
-    const outcome = messageOutcome(proved, trust);
+    const outcome = messageOutcome(proved);
     return { ...outcome, facts: [...outcome.facts!, ...rerun] };
   }
   const facts = [...outcomeFacts(proved, entry), ...rerun];

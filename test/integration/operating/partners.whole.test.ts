@@ -198,7 +198,9 @@ test('a newcomer gets a known name neither from a renewal nor from a lying node'
   writeFileSync(join(directory, 'late.proof'), honest.lateProof);
 
   const renewal = await cli('verify late.proof --trust old.json --renew');
-  expect(renewal.out).toMatch(/Signed by \d without a name in your trust file, \d of the 4/);
+  expect(renewal.out).toMatch(
+    /Signed by \d of the 4 validators, which your trust file does not name/,
+  );
   expect(trustIn('old.json')).toMatchObject({ renewed: { epoch: 6 }, names: [acme] });
   expect((await cli(`${review} --accept new`)).out).toMatch(
     /suspect +"Acrne Bank"\n.*joined later\n +it resembles "Acme Bank"/,

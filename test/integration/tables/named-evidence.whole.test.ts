@@ -101,6 +101,8 @@ test('a proof says who called which operation, and tells a repeat and a refusal'
   await call('t1', { cents: 5 });
   const applied = await proof();
   expect(applied).toMatch(new RegExp(`^caller +${writer}$`, 'm'));
+  expect(applied.split(writer), 'the caller is shown once').toHaveLength(2);
+  expect(applied).toMatch(/Signed by \d of the 4 validators, which your trust file does not name/);
   expect(applied).toMatch(
     /^operation +"pay"\ninput +\{"cents":5\}\nid +"t1".*\noutcome +applied\nresult +1$/m,
   );
@@ -188,4 +190,24 @@ test('an audit and the log name the writers and the owners', async () => {
   expect((await anwansi('table log dvp --at 4')).out).toMatch(
     /message +"Clearing" \w{12} to "pay"/,
   );
+});
+
+test('table prove and table history name the caller, with a node and with a mirror', async () => {
+  await anwansi('table mirror dvp dvp.db --since 0 --once');
+  for (const source of ['', ' --mirror dvp.db']) {
+    const since = source ? '' : ' --since 0';
+    expect((await anwansi(`table prove dvp --at 4 --proof p${source}`)).out).toContain(writer);
+    expect((await anwansi(`table history dvp t3${since}${source}`)).out).toContain(writer);
+    const unnamed = await anwansi(`table history dvp t3${since}${source} --trust dev`);
+    expect(unnamed.out, 'the twin').toContain(`  ${keys[3]}`);
+  }
+});
+
+test('a deployment shows a pending change once, whether or not its plan has it', async () => {
+  for (const stream of ['out', 'err'] as const) {
+    const printed = await anwansi('table deploy dev0/dvp --program 1.wasm --account dev1');
+    expect(printed.out).toContain('approval 1 of 2 is recorded');
+    expect(printed[stream]).toContain('proposed by');
+    expect((printed.out + printed.err).match(/proposed by/g)).toHaveLength(1);
+  }
 });
