@@ -165,7 +165,7 @@ test('an audit and the log name the writers and the owners', async () => {
   expect(out).toContain(`${writer}, 4 versions`);
   expect(out).toMatch(
     new RegExp(
-      `2 owners signed an approval of program ${ids[1]}, used from version 4\n +${beta}, with .*\n +${alpha}, with`,
+      `2 owners signed an approval of program ${ids[1]}, used from version 4\n +${beta}, in a transaction that was valid until .*\n +${alpha}, in a transaction that was valid until`,
     ),
   );
   expect(out).not.toContain('not shown');
