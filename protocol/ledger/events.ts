@@ -38,7 +38,10 @@ type GroupEvent = {
   readonly job: Uint8Array;
 };
 
-export type LedgerEvent = AdminEvent | BatchEvent | GroupEvent;
+/** The job of a scan of a version was ordered. */
+type ScanEvent = Omit<GroupEvent, 'kind'> & { readonly kind: 'scan-job'; readonly version: number };
+
+export type LedgerEvent = AdminEvent | BatchEvent | GroupEvent | ScanEvent;
 
 export function logAdmin(
   { events }: { readonly events: LedgerEvent[] },

@@ -123,9 +123,10 @@ const recordShape = extended(
   {
     /**
      * From version 2: how results are checked, and how many seats are drawn beyond those that must
-     * agree. The `ledger` tier is like `exact`, but for a value that the ledger reads.
+     * agree. The `ledger` tier is like `exact`, but for a value that the ledger reads. With
+     * `scan`, the ledger merges the values of all lanes.
      */
-    tier: oneOf([...tiers, 'ledger']),
+    tier: oneOf([...tiers, 'ledger', 'scan']),
     spare: uint(spareCountMax),
   },
   {
@@ -166,6 +167,11 @@ export function certifiedTermsOf({
   lifeMs,
 }: JobRecord): { readonly isDrawnEarly: boolean; readonly lifeMs: number } | null {
   return lifeMs === undefined ? null : { isDrawnEarly, lifeMs };
+}
+
+/** Whether the ledger reads the values of a job's lanes. */
+export function hasLedgerValue({ tier }: Pick<JobRecord, 'tier'>): boolean {
+  return tier === 'ledger' || tier === 'scan';
 }
 
 /**
@@ -276,7 +282,7 @@ export function rulesOfLane(
     job: id,
     hasOneOrder: fixedOrder,
     ...(paidCombines ? { paid } : {}),
-    needsValue: record.tier === 'ledger',
+    needsValue: hasLedgerValue(record),
     perLane: leastVotes(plan, withoutSpare(plan.perLane, spare)),
     commitWindowMs: firstWindowMs(record, plan.lanes, parameters),
   };

@@ -24,6 +24,7 @@ import { endLegacyMachines } from './legacy/machines.ts';
 import { forgetAllNonces, unlimitedPace } from './legacy/unlimited.ts';
 import { machineLedger } from './machines/store.ts';
 import type { StateCursor } from './state.ts';
+import { wakeDueTables } from './tables/lifecycle.ts';
 import { sweepOutcomes } from './tables/outcome-sweep.ts';
 import { endLateStoring } from './tables/storing.ts';
 import { beginTasks, endTasks } from './task-scheduler.ts';
@@ -115,7 +116,9 @@ const tasks: LedgerModule = { begin: beginTasks, end: endTasks };
 /** Tables. Their changes are actions of accounts, and their jobs are tasks. */
 const tables: LedgerModule = {
   end: (cursor, block, rules) => {
-    endLateStoring(machineLedger(cursor, block, rules), block);
+    const ledger = machineLedger(cursor, block, rules);
+    endLateStoring(ledger, block);
+    if (rules.features.schedule) wakeDueTables(ledger);
   },
 };
 

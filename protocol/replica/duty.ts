@@ -8,7 +8,7 @@ import { type Statement, statementKinds } from '../job/statement.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { machinePrice } from '../ledger/contract-calls.ts';
 import { seatsOf } from '../ledger/epochs/epoch-change.ts';
-import { featuresOfJob, type JobRecord } from '../ledger/job-record.ts';
+import { featuresOfJob, hasLedgerValue, type JobRecord } from '../ledger/job-record.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { type LaneRef, StateCursor } from '../ledger/state.ts';
 import { openJobs } from './block-content.ts';
@@ -131,7 +131,7 @@ export function startDuties(
       ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
         ? { isRationed: true as const }
         : {}),
-      ...(record.tier === 'ledger' || (ledger.features.tables && isTableStep(cursor, job))
+      ...(hasLedgerValue(record) || (ledger.features.tables && isTableStep(cursor, job))
         ? { task: { map: chain.map, price: machinePrice(ledger) } }
         : {}),
     };

@@ -13,8 +13,10 @@ import { isClosed } from '../ledger/epochs/epoch-change.ts';
 import { proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { nextLookMs } from '../ledger/jobs/agenda.ts';
 import { StateCursor } from '../ledger/state.ts';
+import { firstWakeMs } from '../ledger/tables/schedule-store.ts';
 import { allowsJump, jumpGapMs } from '../ledger/time-jump.ts';
 import { type Draft, draftBlock } from '../ledger/transition.ts';
+import { timeMsMax } from '../params.ts';
 import { beaconInput, nextBeacon } from '../sampling/beacon.ts';
 import { awaitsDraw, hasBacklog, offeredItems, openJobs } from './block-content.ts';
 import { awaitedByBlock, makesProgress, paceMsMax } from './block-pace.ts';
@@ -73,7 +75,10 @@ export function proposalDueAt(state: ReplicaState): number | null {
     ? parent.time + Math.max(overrunStepCount * stepMinMs, overrunMsMin(state))
     : state.busy
       ? Math.max(busyDueAt(state, parent), pacedAt(state, parent, chain))
-      : parent.time + heartbeatMs;
+      : Math.min(
+          parent.time + heartbeatMs,
+          Math.max(wakeMs(state, chain), parent.time + stepMinMs),
+        );
   return isLate(state, parent)
     ? Math.max(due, state.engine.enteredAt + catchUpStepMs(stepMinMs))
     : due;
@@ -121,9 +126,9 @@ function neededMs(state: ReplicaState, parent: BlockRef): number {
   return Math.max(least, deadlineMs(state, chain));
 }
 
-/** The chain time of the next deadline of an open lane, or of the next heartbeat if that is earlier. */
-function deadlineMs({ rules }: ReplicaState, chain: ChainState): number {
-  const { heartbeatMs } = rules.ledger.genesis.parameters;
+/** The chain time of the next deadline of an open lane or a schedule, or of the next heartbeat if that is earlier. */
+function deadlineMs(state: ReplicaState, chain: ChainState): number {
+  const { heartbeatMs } = state.rules.ledger.genesis.parameters;
   let look = nextLooks.get(chain);
   if (look === undefined) {
     const cursor = new StateCursor(chain.map);
@@ -131,11 +136,20 @@ function deadlineMs({ rules }: ReplicaState, chain: ChainState): number {
     look = nextLookMs(cursor, fromMs, fromMs + heartbeatMs) + cursor.skippedMs();
     nextLooks.set(chain, look);
   }
-  return look;
+  return Math.min(look, wakeMs(state, chain));
 }
 
-// Cached, because every step needs this value.
+/** The chain time at which the schedule of a table needs a block. */
+function wakeMs({ rules }: ReplicaState, chain: ChainState): number {
+  if (!rules.ledger.features.schedule) return timeMsMax;
+  const ms = nextWakes.get(chain) ?? firstWakeMs(new StateCursor(chain.map)) ?? timeMsMax;
+  nextWakes.set(chain, ms);
+  return ms;
+}
+
+// Cached, because every step needs these values.
 const nextLooks = new WeakMap<ChainState, number>();
+const nextWakes = new WeakMap<ChainState, number>();
 
 function hasOpenJobs(state: ReplicaState, { id }: BlockRef): boolean {
   const chain = chainAt(state, id);

@@ -2,9 +2,15 @@
 
 import type { TableOutcomeSize } from './encoding/rounds.ts';
 import type { TableWork } from './host.ts';
+import { utf8Length } from './row.ts';
 
 /** `name` and `value` are JSON. The value includes the changes so far, and is `null` without a row. */
 export type GroupRow = { readonly key: string; readonly name: string; value: string };
+
+/** The size of a row with this value, as a line. */
+export function rowLineBytes({ name }: GroupRow, value: string): number {
+  return value === 'null' ? 0 : utf8Length(name) + utf8Length(value) + '[,]\n'.length;
+}
 
 export type ReadCost = { readonly fuel: bigint; readonly pages: number };
 /** The rows in the order in which the program gets them; null if their cost exceeds the allowance. */

@@ -26,7 +26,16 @@ export type CertifiedCounts = Record<
 /** Returns counts that grow while the world runs. */
 export function certifiedLaws(world: World, runTask: TaskRunner): CertifiedCounts {
   const outcomes = { accepted: 0, abstained: 0, expired: 0, open: 0 };
-  const counts = { ...outcomes, group: 0, gather: 0, step: 0, sampled: 0, wide: 0, dissents: 0 };
+  const counts = {
+    ...outcomes,
+    group: 0,
+    gather: 0,
+    step: 0,
+    scan: 0,
+    sampled: 0,
+    wide: 0,
+    dissents: 0,
+  };
   const chains = new Map<number, ChainState>();
   const price = machinePrice(world.network.rules);
   const check = ({ id: job, record, certified = [] }: EndedJob): void => {

@@ -1,7 +1,9 @@
 /** Runs a group again, and collects the rows that each of its orders and each of its calls has changed. */
+
 import { present } from '../../../protocol/assert.ts';
 import type { GroupLog, GroupResult } from '../../../protocol/table/encoding/orders.ts';
 import { pageLimits } from '../../../protocol/table/encoding/page.ts';
+import { isDueOrder } from '../../../protocol/table/encoding/schedule.ts';
 import { runGroup } from '../../../protocol/table/group.ts';
 import type { TableWork, TransactRequest } from '../../../protocol/table/host.ts';
 import type { RowWrite, SequenceResult } from '../../../protocol/table/transact/sequence.ts';
@@ -44,11 +46,20 @@ function changesOfCalls(
 export function* runGroupWithChanges(log: GroupLog): TableWork<GroupResult & GroupChanges> {
   const changes: TextChange[] = [];
   const byPlace = new Map<number, CallChanges>();
-  const work = runGroup(log, pageLimits, (...change) => changes.push(changeOf(...change)));
+  const work = runGroup(
+    log,
+    pageLimits,
+    (...change) => changes.push(changeOf(...change)),
+    (place, calls) =>
+      byPlace.set(
+        place,
+        calls.map((rows) => rows.map((row) => changeOf(place, ...row))),
+      ),
+  );
   let next = work.next();
   while (!next.done) {
     const request = next.value;
-    if (request.kind !== 'transact') {
+    if (request.kind !== 'transact' || isDueOrder(log.orders[request.place]!)) {
       next = work.next(yield request);
       continue;
     }

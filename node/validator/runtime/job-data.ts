@@ -3,8 +3,10 @@
  *
  * `../storage/blobs/sweep.ts` decides what is deleted, and `forget.ts` handles the requests of submitters.
  */
+
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { Job } from '../../../protocol/job/job.ts';
+import { hasLedgerValue } from '../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
 import { readListStretches } from '../../../protocol/merkle/blob.ts';
 import {
@@ -190,8 +192,9 @@ export function endedUseChanges(
   ended: readonly Pick<EndedJob, 'id' | 'record'>[],
   atMs: number,
 ): readonly StoreChange[] {
-  return ended.flatMap(({ id, record: { tier, submitter, lanes } }) => {
-    if (tier === 'ledger') return [];
+  return ended.flatMap(({ id, record }) => {
+    if (hasLedgerValue(record)) return [];
+    const { submitter, lanes } = record;
     const results = lanes.flatMap(({ claim }) =>
       claim ? [listCid(claim.laneRoot), ...(claim.valueCid ? [claim.valueCid] : [])] : [],
     );

@@ -1,4 +1,4 @@
-/** Executes a lane of a table's gather, step or group, acting as the seat's host for `runTableLane`. */
+/** Executes a lane of a table's gather, step, group or scan, acting as the seat's host for `runTableLane`. */
 
 import { mark, unreachable } from '../../../protocol/assert.ts';
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
@@ -118,7 +118,7 @@ export async function runTableTask(
   signal: AbortSignal,
 ): Promise<LaneOutcome> {
   mark('B24');
-  const hasProgram = task.kind === 'group' || (task.kind === 'step' && !task.input.isEdit);
+  const hasProgram = task.kind === 'step' ? !task.input.isEdit : task.kind !== 'gather';
   const programPath = hasProgram
     ? await bringProgram(task.job, parts, signal, hex(duty.job))
     : null;

@@ -42,15 +42,21 @@ const noReads: Omit<HostRows, 'write'> = {
 };
 
 /**
- * For the orders and parts of one group. `transact` resolves to null, without any effect, if this node must
+ * For the orders and parts of one group, or the slices of one scan. `transact` resolves to null, without any effect, if this node must
  * answer the reads: because it lacks rows, or because the sandbox has failed to read them.
  * @see spec/protocol/storage.md B46
  */
 export function storedTransactions(executor: Executor, signal: AbortSignal) {
-  const groupId = ++lastGroupId;
-  let files: VersionFiles | null | undefined;
+  let groupId = 0;
+  let lastView: TrieView | null = null;
+  let files: VersionFiles | null = null;
+  // A scan replaces its view from time to time, so that the sandbox can forget the rows that it has read.
   const filesOf = (view: TrieView): VersionFiles | null => {
-    if (files === undefined) files = executor.readsTables?.() ? filesOfView(view) : null;
+    if (view !== lastView) {
+      groupId = ++lastGroupId;
+      files = executor.readsTables?.() ? filesOfView(view) : null;
+      lastView = view;
+    }
     return files;
   };
   const transact = async (

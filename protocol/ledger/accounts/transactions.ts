@@ -43,6 +43,7 @@ import { lackOfLegacyRoom } from '../legacy/unlimited.ts';
 import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
 import type { StateCursor } from '../state.ts';
+import { wakeTable } from '../tables/lifecycle.ts';
 import { changeTable } from '../tables/tables.ts';
 import { costOfTransaction } from './transaction-price.ts';
 
@@ -56,11 +57,12 @@ type ApplyAction<K extends Action['kind']> = (
 ) => string | null;
 
 const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
-  transfer: (cursor, account, { to, tokens }) => {
+  transfer: (cursor, account, { to, tokens }, rules, block) => {
     const held = cursor.tokens(account);
     if (held < tokens) return code('Q12', 'TRANSACTION_TOKENS');
     cursor.setTokens(account, held - tokens);
     cursor.setTokens(to, cursor.tokens(to) + tokens);
+    if (rules.features.schedule) wakeTable(machineLedger(cursor, block, rules), to);
     return null;
   },
   join: joinSeats,

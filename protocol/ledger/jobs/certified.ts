@@ -1,4 +1,5 @@
 /** Certificate lanes in the ledger: writes their draws, orders their certificates, and ends their jobs. */
+
 import type { JobEnd } from '../../../contracts-sim/contracts.ts';
 import { code, mark, present } from '../../assert.ts';
 import { hex, sameBytes } from '../../bytes.ts';
@@ -8,6 +9,7 @@ import { type CertifiedLane, openCertifiedLane } from '../../lane/certified/lane
 import { claimFuel } from '../../lane/common.ts';
 import type { LaneRules } from '../../lane/lane.ts';
 import { faultyMax } from '../../params.ts';
+import { mergeLaneValue } from '../../table/schedule/totals.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
 import { seatsOf } from '../epochs/epoch-change.ts';
@@ -77,8 +79,13 @@ export function orderCertificate(
   const at = { height: block.height, proposer: index < 0 ? null : index };
   entry.set(closeCertified(before, laneRules, statement, messageHash(signed), at));
   touch(cursor, { job, lane });
-  if (result.kind === 'claim' && laneRules.needsValue && !laneRules.isOptional)
-    taskStore(cursor).result(job).set(result.value);
+  if (result.kind === 'claim' && laneRules.needsValue && !laneRules.isOptional) {
+    const place = taskStore(cursor).result(job);
+    const { value } = result;
+    place.set(
+      value !== null && record.tier === 'scan' ? mergeLaneValue(place.get(), value) : value,
+    );
+  }
   return null;
 }
 

@@ -12,9 +12,11 @@ import {
   largeGroupLimits,
   noSuccessCode,
   orderLength,
+  scheduleTermsOf,
   type TableOrder,
   toldTerms,
 } from '../../table/encoding/orders.ts';
+import { isDueOrder } from '../../table/encoding/schedule.ts';
 import { hasProfiles } from '../../table/group.ts';
 import { groupRules } from '../../table/terms.ts';
 import type { BlockContext } from '../context.ts';
@@ -24,7 +26,7 @@ import type { EndedJob } from '../jobs/end.ts';
 import { openJob } from '../jobs/order.ts';
 import { votersOf } from '../task-payment.ts';
 import type { GroupTask, TaskLedger } from '../tasks/store.ts';
-import { batchMs, turnLossExponent } from '../tasks/task.ts';
+import { batchMs } from '../tasks/task.ts';
 import { hasFormat, roomFor } from './deposit.ts';
 import { chooseLaneCount } from './group-lanes.ts';
 import { dropTask } from './job-slots.ts';
@@ -34,6 +36,8 @@ import { groupableOrders, inRotation, removeOrders } from './order-queue.ts';
 import { type OrderStore, orderStore, type RunningGroup, waitingOrder } from './order-store.ts';
 import { orderFault } from './orders.ts';
 import { controlOf } from './owners.ts';
+import { scheduleTerms } from './schedule.ts';
+import { tableLossExponent } from './schedule-store.ts';
 import { type TableHead, type TableRun, tableStore } from './store.ts';
 import { beginStoring, completeRun, tableHolders } from './storing.ts';
 import { allowedOrders } from './task.ts';
@@ -58,12 +62,12 @@ function nextOrders(store: OrderStore): readonly TableOrder[] {
   return orders;
 }
 
-/** What a group's seats learn about its table. @param perLane - The seats that its orders pay for. */
+/** What a group's seats learn about its table. `perLane` counts the seats that its orders pay for. */
 function termsOf(
   ledger: TaskLedger,
   table: Uint8Array,
   head: TableHead,
-  perLane: number,
+  { perLane, orders }: { readonly perLane: number; readonly orders: readonly TableOrder[] },
 ): GroupTerms {
   const { price, timeMs } = ledger;
   const { root, version } = head;
@@ -80,7 +84,10 @@ function termsOf(
   if (features.rulesInCalls) mark('CT16');
   const { owners, threshold } = controlOf(head);
   const told = toldTerms(rules, threshold === null);
-  return { ...terms, allows, format, patch, owners, createdMs, ...told };
+  const later = features.schedule && {
+    schedule: scheduleTerms(ledger, table, orders.some(isDueOrder)),
+  };
+  return { ...terms, allows, format, patch, owners, createdMs, ...told, ...later };
 }
 
 /**
@@ -108,13 +115,13 @@ export function orderGroup(
     return;
   }
   const { adversary } = head;
-  const lossExponent = turnLossExponent(head, block.height);
+  const lossExponent = tableLossExponent(ledger, table, head);
   const plan = planOf(
     { lossExponent, adversary, tier: 'ledger', subtasks: 1 },
     rules.seats.length,
     0,
   );
-  const terms = termsOf(ledger, table, head, plan.perLane);
+  const terms = termsOf(ledger, table, head, { perLane: plan.perLane, orders: chosen });
   store.group().set({
     terms,
     orders: chosen.map(({ writer, tag }) => ({ writer, tag })),
@@ -151,11 +158,18 @@ export function groupWeight({ cursor }: TaskLedger, { table }: GroupTask): numbe
   return endWeight * orderStore(cursor, table).group().existing().orders.length;
 }
 
+/** @see spec/protocol/schedule.md SC9 */
+function allowsReport(terms: GroupTerms): boolean {
+  mark('SC9');
+  return scheduleTermsOf(terms) !== null;
+}
+
 function fitsGroup(result: GroupResult, { terms, orders }: RunningGroup): boolean {
   return (
     result.results.length <= orders.length &&
     hasFormat(result, terms.format) &&
     (result.profile === null || hasProfiles(terms)) &&
+    (result.schedule === null || allowsReport(terms)) &&
     groupRules[terms.allows].allowsResult(result)
   );
 }

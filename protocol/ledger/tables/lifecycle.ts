@@ -6,8 +6,11 @@ import { jobId } from '../../job/job.ts';
 import { gatherInputOf } from '../../table/encoding/change.ts';
 import { orderFuelMax } from '../../table/encoding/orders.ts';
 import { roundCountMax, type TableSize } from '../../table/encoding/rounds.ts';
+import { isDueOrder } from '../../table/encoding/schedule.ts';
 import { tableFailure } from '../../table/failure.ts';
+import { survives } from '../item-fault.ts';
 import type { TableTask, TaskLedger } from '../tasks/store.ts';
+import { backlogLimit } from '../weight.ts';
 import { sizeOf, tableDepositOf } from './deposit.ts';
 import { halveGroup } from './group-halves.ts';
 import { askForPlace } from './job-slots.ts';
@@ -16,6 +19,8 @@ import { countOwn, readyOrders, releaseOrders } from './order-queue.ts';
 import { groupWriter, isGroup, orderStore } from './order-store.ts';
 import { isOwner, useApprovals } from './owners.ts';
 import { advanceHead, newRun, type RunResult, type UnstagedRun, writeRecord } from './records.ts';
+import { resetSchedule, reviewSchedule, takeReport } from './schedule.ts';
+import { firstWakeMs, removeWake, wakePlace, wakeTickAt } from './schedule-store.ts';
 import { type TableHead, type TableRun, type TransitionRequest, tableStore } from './store.ts';
 import { gatherTask, groupTask } from './task.ts';
 
@@ -25,6 +30,7 @@ export function mayWrite(
 ): boolean {
   return (
     isOwner(head, writer) ||
+    isDueOrder({ writer }) ||
     (!isEdit && (head.writers?.some((one) => sameBytes(one, writer)) ?? true))
   );
 }
@@ -107,8 +113,11 @@ export function goOn(ledger: TaskLedger, run: UnstagedRun, size: TableSize, task
 export function endRun(ledger: TaskLedger, table: Uint8Array, outcome: RunResult): void {
   const run = tableStore(ledger.cursor).run(table).existing();
   if (!isGroup(run)) endBatch(ledger, table, run, outcome);
-  else if (outcome.kind === 'done' || !halveGroup(ledger, table, outcome.failure))
+  else if (outcome.kind === 'done') {
+    const group = orderStore(ledger.cursor, table).group().existing();
     endGroup(ledger, table, run, outcome);
+    takeReport(ledger, table, run, group);
+  } else if (!halveGroup(ledger, table, outcome.failure)) endGroup(ledger, table, run, outcome);
   leaveRun(ledger, table);
 }
 
@@ -117,6 +126,7 @@ function endBatch(ledger: TaskLedger, table: Uint8Array, run: TableRun, outcome:
   if (outcome.kind !== 'done') return;
   const head = tableStore(ledger.cursor).head(table).existing();
   if (run.isEdit) useApprovals(ledger, head, { ...run, kind: 'apply', table });
+  if (run.isEdit) resetSchedule(ledger, table);
   const deposit = tableDepositOf(outcome, ledger.price);
   // A refund goes to the owner; otherwise one writer could take what another has deposited.
   const { writer, tag } = run;
@@ -133,7 +143,33 @@ export function leaveRun(ledger: TaskLedger, table: Uint8Array): void {
   const place = tableStore(ledger.cursor).run(table);
   const followsGroup = isGroup(place.existing());
   place.set(null);
+  reviewSchedule(ledger, table);
   beginNext(ledger, table, followsGroup);
+}
+
+/** Lets the schedule act on a change, if the address is that of a table. */
+export function wakeTable(ledger: TaskLedger, table: Uint8Array): void {
+  if (!ledger.rules.features.schedule) return;
+  reviewSchedule(ledger, table);
+  beginNext(ledger, table);
+}
+
+/** The weight of checking a table's schedule, and of queueing its due order. */
+const wakeWeight = 200;
+
+/** Wakes the tables whose tick has come, as far as the block has room. */
+export function wakeDueTables(ledger: TaskLedger): void {
+  const { cursor, timeMs } = ledger;
+  const load = cursor.load!;
+  const limit = backlogLimit(cursor);
+  for (; load.weight < limit; load.weight += wakeWeight) {
+    const dueMs = firstWakeMs(cursor);
+    if (dueMs === null || dueMs > timeMs) return;
+    const table = wakePlace(cursor, wakeTickAt(dueMs)).existing()[0]!;
+    // First, so that a bug with one table cannot hold up the others.
+    removeWake(cursor, table, wakeTickAt(dueMs));
+    survives(cursor, () => wakeTable(ledger, table));
+  }
 }
 
 export function failRun(ledger: TaskLedger, table: Uint8Array, code: string, detail = ''): void {

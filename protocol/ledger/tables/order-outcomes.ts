@@ -15,6 +15,7 @@ import {
   outcomesRootOf,
   type TableOrder,
 } from '../../table/encoding/orders.ts';
+import { isDueOrder } from '../../table/encoding/schedule.ts';
 import { tableFailure } from '../../table/failure.ts';
 import { featuresOfJob } from '../job-record.ts';
 import { payTurn } from '../task-payment.ts';
@@ -130,7 +131,7 @@ function writeOutcome(
   const { fee, work, deposit, refund } = ended.cost;
   const store = orderStore(cursor, table);
   store.order(order).set({ kind: 'ended', ...ended, ...keptTerms(order, outcomes) });
-  ledger.credit(writer, budget - work - deposit);
+  ledger.credit(isDueOrder(order) ? table : writer, budget - work - deposit);
   cursor.events.push({
     kind: 'order-ended',
     table,
@@ -243,7 +244,9 @@ export function endGroup(
   const records = orders.map((order, place) => {
     const own = result?.results[place];
     const end = endOf(own);
-    const record = nextRecord(ledger, table, asRun(order, timeMs, own), end);
+    const batch = isDueOrder(order) ? result?.schedule?.lines : null;
+    const ran = { ...asRun(order, timeMs, own), ...(batch && { batch }) };
+    const record = nextRecord(ledger, table, ran, end);
     const cost = {
       fee: orderFee(order, ledger.price),
       work: charges[place] ?? 0n,

@@ -1,13 +1,16 @@
-/** What the seats of one lane compute for a gather, a step or a group. */
+/** What the seats of one lane compute for a gather, a step, a group or a scan. */
 
 import { mark } from '../../assert.ts';
 import { minBigInt, total } from '../../big-integers.ts';
+import { laneSubtasks } from '../../job/split.ts';
 import { type GroupLog, groupResultCodec } from '../../table/encoding/orders.ts';
 import type { PageLimits } from '../../table/encoding/page.ts';
 import { callBaseFuel, gatheredCodec } from '../../table/encoding/rounds.ts';
 import { gather, stepParts } from '../../table/format.ts';
 import { recordLane, runGroup } from '../../table/group.ts';
 import { type TableWork, unlessFailed } from '../../table/host.ts';
+import { runScanLane } from '../../table/schedule/scan.ts';
+import { encodeScanValue } from '../../table/schedule/totals.ts';
 import type { StateCursor } from '../state.ts';
 import type { GroupTask, TableTask } from '../tasks/store.ts';
 import { groupLogOf } from './order-store.ts';
@@ -47,6 +50,11 @@ export function* runTableLane(
       value: groupResultCodec.encode(result),
       fuel: minBigInt(total(result.results.map(({ fuel }) => fuel)), fuelItem),
     };
+  }
+  if (task.kind === 'scan') {
+    const { value, fuel } = yield* runScanLane(task.input, { lane, lanes });
+    const items = laneSubtasks(task.job.subtasks, lanes, lane).length;
+    return { value: encodeScanValue(value), fuel: minBigInt(fuel, BigInt(items) * fuelItem) };
   }
   if (task.kind === 'gather') {
     const { gathered, fuel } = yield* gather(task.input, limits);

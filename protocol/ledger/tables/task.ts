@@ -16,9 +16,12 @@ import {
   roundBytesMax,
   roundTermsOf,
 } from '../../table/encoding/rounds.ts';
+import type { ScanInput } from '../../table/encoding/schedule.ts';
 import { byteFuel } from '../../table/limits.ts';
+import { sliceLimits } from '../../table/schedule/scan.ts';
+import { quotientUp, scanItemCount } from '../../table/schedule/slices.ts';
 import { groupRules } from '../../table/terms.ts';
-import type { TableTask, TaskLedger } from '../tasks/store.ts';
+import type { ScanTask, TableTask, TaskLedger } from '../tasks/store.ts';
 import { batchMs, taskJob } from '../tasks/task.ts';
 import type { TableHead, TableRun } from './store.ts';
 
@@ -104,4 +107,29 @@ export function groupTask(ledger: TaskLedger, table: Uint8Array, head: TableHead
   const own = { program: head.program ?? noProgram, subtasks: 1, fuelItem: 2n * fuel };
   const job = tableJob(ledger, head, own, { bytes: listEntryCost * head.pages, fuel: 0n });
   return { kind: 'group', job: { ...job, fee: 0n }, table };
+}
+
+/** Deadlines allow for this much fuel in each slice, which is a quarter of its limit. */
+const timedSliceFuel = 2n ** 26n;
+
+function scanItems(slices: number): { readonly items: number; readonly fuelItem: bigint } {
+  const items = scanItemCount(slices);
+  return { items, fuelItem: BigInt(quotientUp(slices, items)) * sliceLimits.limit };
+}
+
+/** The tokens that the job of a scan holds until it has ended. */
+export function scanEscrow({ rules, price }: TaskLedger, slices: number): bigint {
+  return rules.contracts.escrow({ ...scanItems(slices), fee: price, seats: rules.seats.length });
+}
+
+export function scanTask(
+  ledger: TaskLedger,
+  head: TableHead,
+  input: ScanInput,
+  slices: number,
+): ScanTask {
+  const { items, fuelItem } = scanItems(slices);
+  const own = { program: head.program ?? noProgram, subtasks: items, fuelItem };
+  const job = tableJob(ledger, head, own, { bytes: 0, fuel: BigInt(slices) * timedSliceFuel });
+  return { kind: 'scan', job, table: input.table, input, slices };
 }

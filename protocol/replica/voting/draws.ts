@@ -64,6 +64,7 @@ function votingOf(state: ReplicaState, chain: ChainState, found: FoundLane): Vot
   const voting = {
     key: dutyKey(draw.drawId, job, lane),
     table: task.table,
+    isScan: task.kind === 'scan',
     rules: certifiedRulesOf(job, record, lane, { ...ledger, id: ledger.network, seats }),
     draw,
     seats,

@@ -7,7 +7,7 @@ import { isDisconnected } from '../connections.ts';
 import { dutyKey } from '../duty.ts';
 import type { Duty } from '../effect.ts';
 import type { ReplicaState } from '../state.ts';
-import type { OwnRole, Voting } from './state.ts';
+import { type OwnRole, stragglerName, type Voting } from './state.ts';
 
 /** After the first vote, the other seats get at least this many milliseconds. */
 export const waitMsMin = 40;
@@ -104,8 +104,9 @@ export function canExtend({ rules, certificate }: Voting, { extra }: OwnRole): b
 }
 
 /** Whether other work of our seat goes first. @see spec/protocol/voting.md VT5, VT6 */
-function isOccupied({ votings }: ReplicaState, { table, rules }: Voting, own: OwnRole): boolean {
-  if (own.extra === 0 && votings.stragglers.has(hex(table))) return true;
+function isOccupied({ votings }: ReplicaState, voting: Voting, own: OwnRole): boolean {
+  const { rules } = voting;
+  if (own.extra === 0 && votings.stragglers.has(stragglerName(voting))) return true;
   if (own.place < rules.perLane || rules.lanes === 1) return false;
   mark('VT5');
   return [...votings.lanes.values()].some(

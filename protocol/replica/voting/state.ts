@@ -1,5 +1,5 @@
 /** What a replica remembers about certificate lanes. None of it is stored. */
-import type { Hex } from '../../bytes.ts';
+import { hex } from '../../bytes.ts';
 import type { LaneCertificate, LaneClaim, LaneVote, SignedOf } from '../../job/statement.ts';
 import type { ComputedResult } from '../../lane/certified/assemble.ts';
 import type { CertifiedDraw, CertifiedRules } from '../../lane/certified/lane.ts';
@@ -15,6 +15,8 @@ export type Voting = {
   /** The key of its duty, which names the draw. */
   readonly key: string;
   readonly table: Uint8Array;
+  /** A scan runs beside the table's other jobs, and makes no version. */
+  readonly isScan: boolean;
   readonly rules: CertifiedRules;
   readonly draw: CertifiedDraw;
   readonly seats: readonly Seat[];
@@ -70,7 +72,7 @@ export type Votings = {
   /** By a seat's key: how much recent certificates count against it. */
   readonly strikes: Recent<number>;
   /** By table. */
-  readonly stragglers: Map<Hex, Straggler>;
+  readonly stragglers: Map<string, Straggler>;
   /** How long the last few blocks took from their arrival until they were final. */
   finalityMs: readonly number[];
   /** No timer of a lane runs out before this. */
@@ -89,4 +91,9 @@ export function emptyVotings(): Votings {
     wakeAt: null,
     ending: null,
   };
+}
+
+/** A seat has at most one straggler under each such name. */
+export function stragglerName({ table, isScan }: Voting): string {
+  return `${hex(table)}${isScan ? '/scan' : ''}`;
 }

@@ -13,6 +13,7 @@
  *
  * The rules are in spec/protocol/voting.md.
  */
+
 import { mark } from '../../assert.ts';
 import { hex } from '../../bytes.ts';
 import type { LaneCertificate, LaneClaim, LaneMessage, SignedOf } from '../../job/statement.ts';
@@ -32,6 +33,7 @@ import { canClose } from './offer.ts';
 import { castVote, passOn, relayMs, sendVoteOrCertificate } from './send.ts';
 import { canExtend, considerStart, noteStrikes, waitMsMin } from './start.ts';
 import type { Voting } from './state.ts';
+import { stragglerName } from './state.ts';
 
 /** A message is kept for a block that is at most this far above the final one. */
 export const earlyHeightMax = 64;
@@ -143,7 +145,7 @@ function adopt(state: ReplicaState, voting: Voting, signed: SignedOf<LaneCertifi
     wakeBy(state, own.at.send);
     if (own.result !== null) compare(state, own.duty, own.result.claim, certifiedClaim(voting));
   }
-  if (!rules.needsValue) return;
+  if (!rules.needsValue || voting.isScan) return;
   const keys = result.voters.map(({ seat }) => hex(seats[seat]!.publicKey));
   const value = result.kind === 'claim' ? result.value : null;
   if (rules.isOptional) state.effects.push({ kind: 'parts-certified', key, keys, value });
@@ -260,7 +262,7 @@ export function pruneVotings(state: ReplicaState): void {
     votings.ending = null;
     const { own } = voting;
     if (own === null || own.execution === 'unstarted') continue;
-    const table = hex(voting.table);
+    const table = stragglerName(voting);
     const hasRoom = !votings.stragglers.has(table) && votings.stragglers.size < stragglerCountMax;
     if (own.execution === 'running' && hasRoom) {
       mark('VT6');

@@ -33,6 +33,7 @@ import {
   tableFailureShape,
   tableSizeFields,
 } from './rounds.ts';
+import { type ScheduleTerms, scheduleReportShape, scheduleTermsShape } from './schedule.ts';
 
 /** The limits of a small order. Messages and fuel are counted over all of its rounds. */
 export const orderBytesMax = 2_048;
@@ -134,15 +135,19 @@ const transactionTermsFields = {
 const untoldTerms = { rules: null, isSealed: false } as const;
 /**
  * `allows` names the most capable kind of order that the group can run. From rules 7, transactions are told
- * the version `rules`, and whether their table `isSealed`.
+ * the version `rules`, and whether their table `isSealed`. From rules 8, the terms end with `schedule`.
  */
 export const groupTermsShape = layouts(
   variant(struct(groupTermsFields), { allows: 'small', format: 1, patch: null }),
   variant(struct(largeGroupTermsFields), { allows: 'large' }),
   variant(struct(transactionTermsFields), { allows: 'transactions', ...untoldTerms }),
-  variant(struct({ ...transactionTermsFields, rules: uint(255, 7), isSealed: bool }), {
-    allows: 'transactions',
-  }),
+  variant(
+    extended(
+      { ...transactionTermsFields, rules: uint(255, 7), isSealed: bool },
+      { schedule: scheduleTermsShape },
+    ),
+    { allows: 'transactions' },
+  ),
 );
 export type GroupTerms = ShapeOf<typeof groupTermsShape>;
 export type TransactionTerms = Extract<GroupTerms, { allows: 'transactions' }>;
@@ -151,6 +156,11 @@ export type ToldTerms = typeof untoldTerms | { readonly rules: number; readonly 
 /** What the rules of a version tell a transaction, beside what rules 6 do. */
 export function toldTerms(version: number, isSealed: boolean): ToldTerms {
   return featuresOf(version).rulesInCalls ? { rules: version, isSealed } : untoldTerms;
+}
+
+/** Null under rules without a schedule. */
+export function scheduleTermsOf(terms: GroupTerms): ScheduleTerms | null {
+  return ('schedule' in terms ? terms.schedule : null) ?? null;
 }
 
 const groupLogShape = extended(
@@ -204,11 +214,16 @@ const groupResultFields = {
   /** One for each order that was started. The other orders stay in the queue. */
   results: list(orderResultShape, groupOrderCountMax, 1),
 };
-/** From rules 7, the value of a group that has parts ends with their profile. */
+const trieResultFields = { ...groupResultFields, ...patchField };
+/** From rules 7, the value of a group that has parts ends with their profile. From rules 8, a report can follow. */
 export const groupResultShape = layouts(
-  variant(struct(groupResultFields), { format: 1, profile: null }),
-  variant(struct({ ...groupResultFields, ...patchField }), { format: 2, profile: null }),
-  variant(struct({ ...groupResultFields, ...patchField, profile: profileShape }), { format: 2 }),
+  variant(struct(groupResultFields), { format: 1, profile: null, schedule: null }),
+  variant(struct(trieResultFields), { format: 2, profile: null, schedule: null }),
+  variant(struct({ ...trieResultFields, profile: profileShape }), { format: 2, schedule: null }),
+  variant(
+    struct({ ...trieResultFields, profile: nullable(profileShape), schedule: scheduleReportShape }),
+    { format: 2 },
+  ),
 );
 export type GroupResult = ShapeOf<typeof groupResultShape>;
 export const groupResultCodec: Codec<GroupResult> = /* @__PURE__ */ codec(

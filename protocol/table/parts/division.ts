@@ -16,9 +16,11 @@
  *
  * The rules are in spec/protocol/parts.md.
  */
+
 import { mark } from '../../assert.ts';
 import { lineFeed } from '../../bytes.ts';
 import type { TableOrder } from '../encoding/orders.ts';
+import { isDueOrder } from '../encoding/schedule.ts';
 
 /** The merge and the hashing are not divided, so more parts would gain little. Most lane counts divide it. */
 export const partCountMax = 24;
@@ -39,9 +41,10 @@ export type CallDivision = {
 /** Line feeds are counted before any line is validated, so this bounds the time that a block spends on them. */
 const callCountMax = 2 ** 16;
 
-/** An order that expects a version is left out, because it may fail without paying for work. */
-function callCountOf({ entry, expected, lines }: TableOrder, countMax: number): number {
-  if (entry !== 'transact' || expected !== null) return 0;
+/** An order that expects a version is left out, because it may fail without paying for work. A due order has no calls yet. */
+function callCountOf(order: TableOrder, countMax: number): number {
+  const { entry, expected, lines } = order;
+  if (entry !== 'transact' || expected !== null || isDueOrder(order)) return 0;
   let count = 0;
   for (let at = lines.indexOf(lineFeed); at >= 0 && count < countMax; count++)
     at = lines.indexOf(lineFeed, at + 1);

@@ -85,7 +85,9 @@ export type MessageTerms = {
   readonly checksSignatures?: boolean | undefined;
   /** Whether the rules allow updates in an output. */
   readonly appliesUpdates?: boolean | undefined;
-  /** Replaces the limit on keys in a client's query, which no validator runs. */
+  /** Whether an output can begin with the line that gives the table a schedule. */
+  readonly allowsSchedule?: boolean | undefined;
+  /** Replaces the limit on keys in a client's query, and in the slice of a scan. */
   readonly keyCountMax?: number | undefined;
   /** The message's own limit, and what remains of the order's limits. */
   readonly fuel: bigint;
@@ -112,6 +114,8 @@ export type CallTrace = {
   reply: Extract<StepReply, { kind: 'ok' }> | null;
   /** Each different read once, in the order of the requests, even if the call is repeated (X93). */
   readonly reads: TracedRead[];
+  /** Set if the output says that the table has a schedule. */
+  hasSchedule?: true;
 };
 
 /**
@@ -288,6 +292,11 @@ function readOutput(bytes: Uint8Array, terms: MessageTerms, meter: MessageMeter)
   if (lines.length > lineCountMax + 1)
     throw new LimitExceeded(invalidReasons.keys(transactLimits.keys));
   if (lines.pop() !== '') throw new InvalidRow('its last line has no end');
+  if (terms.allowsSchedule && lines[0] === '@') {
+    mark('SC1');
+    meter.trace.hasSchedule = true;
+    lines.shift();
+  }
   const output = parseOutput(lines, appliesUpdates);
   const { main, updates, fallbacks } = output;
   const entryCount = updates.reduce((sum, update) => sum + entryCountOf(update), 0);

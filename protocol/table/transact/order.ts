@@ -17,8 +17,6 @@
  * This file hands an order to the host. The rules are in spec/protocol/transactions.md.
  */
 import { assert, mark } from '../../assert.ts';
-import { hex } from '../../bytes.ts';
-import { featuresOf } from '../../versions.ts';
 import {
   affordableFuel,
   orderLimitsOf,
@@ -34,6 +32,7 @@ import { numberedLines } from '../messages.ts';
 import { divide } from '../parts/division.ts';
 import { GroupParts } from '../parts/group-parts.ts';
 import type { TrieOverlay } from '../trie/overlay.ts';
+import { callContext, callRules } from './context.ts';
 import type { TransactCost } from './message.ts';
 import { hashOutcomes, isApplied } from './outcomes.ts';
 import { OrderRows, type RowsOfGroup } from './rows.ts';
@@ -59,6 +58,8 @@ export type TransactedOrder = {
 export class GroupTransactions {
   /** Null if the calls make fewer than two parts. */
   readonly parts: GroupParts | null;
+  /** Whether a call has said that the table has a schedule. */
+  hasSchedule = false;
   readonly #terms: TransactionTerms;
   readonly #rows: RowsOfGroup;
   /** Parts and the serial run need the same lines. */
@@ -80,38 +81,25 @@ export class GroupTransactions {
       });
   }
 
+  get overlay(): TrieOverlay {
+    return this.#rows.overlay;
+  }
+
   #sequenceTerms(): SequenceTerms {
-    const { rules } = this.#terms;
-    return {
-      separator: this.#rows.overlay.view.separator,
-      checksSignatures: rules !== null && featuresOf(rules).signatureRequests,
-      appliesUpdates: rules !== null && featuresOf(rules).commutingUpdates,
-      spare: this.#spare,
-    };
+    return { ...callRules(this.#terms, this.#rows.overlay.view.separator), spare: this.#spare };
   }
 
   /** @throws TableFault */
   *#callsOf(order: TableOrder): TableWork<OrderCalls> {
     const known = this.#calls.get(order);
     if (known !== undefined) return known;
-    const { table, owners, createdMs, timeMs, rules, isSealed, rate } = this.#terms;
     const lines = yield* numberedLines(order.lines);
     assert(lines.length <= largeOrderLimits.messages, 'no more lines fit into an order');
-    const context = {
-      table: hex(table),
-      writer: hex(order.writer),
-      owners: owners.map(hex),
-      createdMs,
-      timeMs,
-      separator: this.#rows.overlay.view.separator,
-      ...(rules !== null && { rules }),
-      ...(isSealed ? { sealed: true } : {}),
-    };
     const calls = {
-      context: JSON.stringify(context).slice(1, -1),
+      context: callContext(this.#terms, order.writer, this.#rows.overlay.view.separator),
       lines,
       fuel: order.fuel,
-      limit: affordableFuel(rate, order, orderLimitsOf(order).fuel),
+      limit: affordableFuel(this.#terms.rate, order, orderLimitsOf(order).fuel),
     };
     this.#calls.set(order, calls);
     return calls;
@@ -147,6 +135,7 @@ export class GroupTransactions {
     if (parts !== null)
       yield* parts.noteOrder(place, (result.end === 'done' && result.footprints) || []);
     if (result.end === 'exceeded') return exceeded();
+    this.hasSchedule ||= result.hasSchedule === true;
     const values = yield* rows.valuesAfter(result.changes);
     const outcomes = yield* encodeLines(result.outcomes);
     const refused = result.outcomes.filter((line) => !isApplied(line)).length;

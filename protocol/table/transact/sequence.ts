@@ -25,7 +25,9 @@ export type SequenceTerms = {
   readonly checksSignatures?: boolean;
   /** Whether the rules allow updates in an output. */
   readonly appliesUpdates?: boolean;
-  /** Replaces the limit on keys in a client's query, which no validator runs. */
+  /** Whether an output can begin with the line that gives the table a schedule. */
+  readonly allowsSchedule?: boolean;
+  /** Replaces the limit on keys in a client's query, and in the slice of a scan. */
   readonly keyCountMax?: number;
   /** The rows that a client's own run need not ask for. */
   readonly knownRows?: readonly (readonly [key: string, row: StoredRow])[];
@@ -67,6 +69,8 @@ export type SequenceResult =
       readonly footprints?: readonly string[];
       /** Only for a task that `reportsWrites`: one list for each message. `used.bytes` counts all of them. */
       readonly writes?: readonly (readonly RowWrite[])[];
+      /** Set if an output has said that the table has a schedule. */
+      readonly hasSchedule?: true;
       /** The writes that no question has carried to the host. */
       readonly changes: readonly RowWrite[];
       readonly used: TransactCost;
@@ -168,7 +172,8 @@ export class Sequence {
 
   #termsAt(at: number, allowance: TransactCost): MessageTerms {
     const { order, line } = this.#messages[at]!;
-    const { separator, checksSignatures, appliesUpdates, keyCountMax } = this.#terms;
+    const { separator, checksSignatures, appliesUpdates, allowsSchedule, keyCountMax } =
+      this.#terms;
     const keyEnd = textEnd(line, 1);
     const message = line.slice(line.indexOf(',', keyEnd + 1) + 1, -1);
     const input = `{${order.context},"key":${line.slice(1, keyEnd)},"message":${message}}`;
@@ -177,6 +182,7 @@ export class Sequence {
       separator,
       checksSignatures,
       appliesUpdates,
+      allowsSchedule,
       keyCountMax,
       fuel: order.fuel,
       allowance,
@@ -223,6 +229,7 @@ export function* runSequence(
   const writes: RowWrite[][] | null = task.reportsWrites ? [] : null;
   const outcomes: string[] = [];
   let outcomeBytes = 0;
+  let hasSchedule: true | undefined;
   let used: TransactCost = { fuel: 0n, bytes: 0 };
   for (let at = 0; at < task.lines.length; at++) {
     const allowance = {
@@ -234,6 +241,7 @@ export function* runSequence(
     if (run.outcome === null || outcomeBytes > largeOrderLimits.outcomeBytes)
       return { end: 'exceeded', spare: sequence.spare };
     outcomes.push(run.outcome);
+    hasSchedule ??= run.trace.hasSchedule;
     footprints?.add(run);
     writes?.push([...run.writes]);
     if (run.detail !== undefined) onInvalid?.(at, run.detail);
@@ -241,5 +249,6 @@ export function* runSequence(
   }
   const { changes, spare } = sequence;
   const profiled = footprints && { footprints: footprints.lines };
-  return { end: 'done', outcomes, changes, used, spare, ...profiled, ...(writes && { writes }) };
+  const optional = { ...profiled, ...(writes && { writes }), ...(hasSchedule && { hasSchedule }) };
+  return { end: 'done', outcomes, changes, used, spare, ...optional };
 }

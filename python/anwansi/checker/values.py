@@ -377,7 +377,7 @@ record = extended(dict(
     adversary=adversary, slowItemMs=uint(10_000), waves=uint(64, 1), fuelItem=fuel, fee=tokens,
     escrow=tokens, includedHeight=height, parentView=view, anchorView=view, anchorHeight=height,
     plan=maybe(plan), lanes=many(closed_lane, 4_096), ended=maybe(height)),
-    dict(tier=word('none', 'exact', 'proved', 'rational', 'ledger'), spare=uint(16)),
+    dict(tier=word('none', 'exact', 'proved', 'rational', 'ledger', 'scan'), spare=uint(16)),
     dict(rules=uint(255, 4), beacon=maybe(digest), fuelCombine=fuel, fuelFold=fuel,
          fuelProgram=fuel),
     dict(isDrawnEarly=flag, lifeMs=time))

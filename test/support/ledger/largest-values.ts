@@ -16,7 +16,7 @@ import {
   type MachineStore,
   waitingCountMax,
 } from '../../../protocol/ledger/machines/store.ts';
-import { timerNode, timerScan } from '../../../protocol/ledger/machines/timers.ts';
+import { timerScan } from '../../../protocol/ledger/machines/timers.ts';
 import type { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { StateKeyKind } from '../../../protocol/ledger/state-entry.ts';
 import { eraCountMax, erasKey, tableErasCodec } from '../../../protocol/ledger/tables/eras.ts';
@@ -28,6 +28,7 @@ import {
 } from '../../../protocol/ledger/tables/order-store.ts';
 import { sweepPlace } from '../../../protocol/ledger/tables/outcome-sweep.ts';
 import { approvalsPlace } from '../../../protocol/ledger/tables/owners.ts';
+import { schedulePlace, wakePlace } from '../../../protocol/ledger/tables/schedule-store.ts';
 import {
   dueCountMax,
   placeCountMax,
@@ -35,6 +36,7 @@ import {
   type TableStore,
   tableStore,
 } from '../../../protocol/ledger/tables/store.ts';
+import { timeIndexNode } from '../../../protocol/ledger/time-index.ts';
 import { behind } from '../../../protocol/ledger/weight.ts';
 import { laneTurnCountMax, sharedBatchCountMax } from '../../../protocol/machine/shared-lane.ts';
 import { reasonLengthMax } from '../../../protocol/machine/step.ts';
@@ -58,6 +60,7 @@ import {
   roundBytesMax,
   tableBytesMax,
 } from '../../../protocol/table/encoding/rounds.ts';
+import { sliceCountMax, totalsBytesMax } from '../../../protocol/table/encoding/schedule.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
 import { rowKeyBytesMax } from '../../../protocol/table/row.ts';
 import { hiddenWorld, smallProgram } from '../ledger/world.ts';
@@ -243,6 +246,12 @@ const profile = {
   reads: 2 ** 32,
   conflicts: 2 ** 32,
   keys: times(3, { key: 'k'.repeat(rowKeyBytesMax), count: 2 ** 32 }),
+};
+
+const scanned = {
+  input: { table: id, root: cid, key: 'k'.repeat(200), createdMs: timeMs, timeMs, rules: 255 },
+  version: count,
+  result: 'r'.repeat(totalsBytesMax + 16),
 };
 
 export const largest: Record<StateKeyKind, readonly Largest[]> = {
@@ -502,7 +511,7 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
   result: at((store) => store.result(id), bytes(limit.ledgerValueBytesMax)),
   queue: at((store) => store.queue(serial), id),
   wake: at((store) => store.wake(0), times(waitingCountMax, serial)),
-  timers: at(({ cursor }) => timerNode(cursor, 4, 2 ** 32 - 1), times(256, 255)),
+  timers: at(({ cursor }) => timeIndexNode(cursor, 'timers/', 4, 2 ** 32 - 1), times(256, 255)),
   'timer-scan': at(({ cursor }) => timerScan(cursor), id),
   random: at((store) => store.random(), times(waitingCountMax, { answer: serial, height })),
   counters: at(
@@ -621,6 +630,7 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
       patch: cid,
       owners: times(16, id),
       createdMs: timeMs,
+      schedule: { isActive: true, slicesMax: sliceCountMax, scanned },
     },
     orders: times(256, orderName),
     isHeld: true,
@@ -642,9 +652,29 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
         outcomes: id,
       }),
       profile,
+      schedule: {
+        dueMs: timeMs,
+        lines: { cid, bytes: 48_640 },
+        scan: { key: scanned.input.key, slices: sliceCountMax, isStarted: true },
+      },
     },
     earners: times(4 * seats, id),
   }),
+  'table-schedule': at(({ cursor }) => schedulePlace(cursor, id), {
+    dueMs: timeMs,
+    slices: sliceCountMax,
+    scan: { ...scanned, job: id },
+    failedScans: 9,
+    failedOrders: 9,
+    tag: tokens,
+    pausedUntilMs: timeMs,
+    tick: count,
+  }),
+  'table-wake': at(({ cursor }) => wakePlace(cursor, 2 ** 40 - 1), times(256, id)),
+  'table-wakes': at(
+    ({ cursor }) => timeIndexNode(cursor, 'table-wakes/', 4, 2 ** 32 - 1),
+    times(256, 255),
+  ),
   'table-profile': ofOrders((store) => store.profile(), profile),
   outcomes: ofOrders((store) => store.kept(id), { first: count, next: count, removedMs: timeMs }),
   'outcome-sweep': at(({ cursor }) => sweepPlace(cursor), id),

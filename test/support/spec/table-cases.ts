@@ -405,6 +405,7 @@ export function transactionLog(d: Draw, rules: number | null): GroupLog {
 export const trieGroupResult = (d: Draw) => ({
   format: 2 as const,
   profile: null,
+  schedule: null,
   ...trieSize(d),
   log: { cid: cid(d), bytes: d.int(10 * 2 ** 20, 1) },
   results: [
@@ -549,6 +550,7 @@ export const tableTypes: readonly WireType[] = [
   wireType(groupResultCodec, (d) => ({
     format: 1 as const,
     profile: null,
+    schedule: null,
     ...size(d),
     log: logName(d),
     results: d.many(

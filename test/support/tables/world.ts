@@ -356,6 +356,7 @@ const lies = {
   group: groupResultCodec.encode({
     ...emptySize,
     profile: null,
+    schedule: null,
     log: { cid: bankId, bytes: 1 },
     results: [
       {
@@ -370,6 +371,7 @@ const lies = {
       },
     ],
   }),
+  scan: utf8('{"sum":{"made up":"1"}}'),
   gather: gatheredCodec.encode({ kind: 'done', ...emptySize, ...nothing }),
   step: steppedCodec.encode([{ kind: 'failed', part: 0, failure: tableFailure('MADE_UP') }]),
 };

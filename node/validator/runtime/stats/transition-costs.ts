@@ -26,7 +26,7 @@ export function createTransitionCosts(): TransitionCosts {
   /** If an order gets a record of its own, that is the next event. */
   let lastOrder: { readonly name: string; readonly cost: RunningCost } | null = null;
   const take = (event: LedgerEvent): void => {
-    if (event.kind === 'admin' || event.kind === 'group-job') return;
+    if (!('writer' in event)) return;
     const name = `${hex(event.table)}/${hex(event.writer)}/${event.tag}`;
     const cost =
       event.kind === 'batch-ended' && lastOrder?.name === name ? lastOrder.cost : byTag.get(name);
