@@ -1,9 +1,9 @@
 /** What the ledger and the seats tell each other about a table's schedule and its scans. */
 import { sameBytes } from '../../bytes.ts';
 import { addressShape, sizedText } from '../../codec/common.ts';
-import { bool, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
+import { bool, fixedBytes, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { hash } from '../../crypto/hash.ts';
-import { timeMsMax } from '../../params.ts';
+import { digestBytes, timeMsMax } from '../../params.ts';
 import { largeOrderLimits } from '../limits.ts';
 import { rowKeyBytesMax } from '../row.ts';
 import { cidShape, countShape } from './rounds.ts';
@@ -33,11 +33,13 @@ export const totalsBytesMax = 12_288;
 
 const keyShape = sizedText(rowKeyBytesMax, 1);
 
-/** `key` is that of the scan's request. */
+/** The key of a scan's request, and the SHA-256 of its value. */
+const requestFields = { key: keyShape, digest: fixedBytes(digestBytes) };
+
 export const scanInputShape = struct({
   table: addressShape,
   root: cidShape,
-  key: keyShape,
+  ...requestFields,
   createdMs: uint(timeMsMax),
   timeMs: uint(timeMsMax),
   rules: uint(255, 8),
@@ -65,7 +67,7 @@ export const scheduleReportShape = struct({
   /** The lines of the due order, if it has succeeded. */
   lines: nullable(struct({ cid: cidShape, bytes: uint(largeOrderLimits.bytes, 1) })),
   /** The first scan request. */
-  scan: nullable(struct({ key: keyShape, slices: uint(sliceCountMax, 1), isStarted: bool })),
+  scan: nullable(struct({ ...requestFields, slices: uint(sliceCountMax, 1), isStarted: bool })),
 });
 /** What a group says about the schedule of the version that it makes. */
 export type ScheduleReport = ShapeOf<typeof scheduleReportShape>;

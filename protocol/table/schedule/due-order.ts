@@ -3,7 +3,9 @@
  *
  * Each call takes effect at once, so that the next one is taken from the schedule as that call has left it.
  */
+
 import { mark } from '../../assert.ts';
+import { sameBytes } from '../../bytes.ts';
 import {
   orderCharges,
   scheduleTermsOf,
@@ -16,12 +18,12 @@ import { TableFault, tableFailure } from '../failure.ts';
 import { rowLineBytes } from '../group-rows.ts';
 import type { TableWork } from '../host.ts';
 import { byteFuel, largeOrderLimits } from '../limits.ts';
-import { canonicalText, parseJsonText, quoted, utf8Length } from '../row.ts';
+import { canonicalText, isKey, parseJsonText, quoted, utf8Length } from '../row.ts';
 import { rowCost, type TransactCost } from '../transact/message.ts';
 import { parseOutcome } from '../transact/outcomes.ts';
 import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
 import { type JsonFields, runOwnCall, storedCallOf } from './own-call.ts';
-import { firstRowOf, rowOfKey, timeOfCall } from './schedule.ts';
+import { digestOfRow, firstRowOf, rowOfKey, timeOfCall } from './schedule.ts';
 
 export const dueCallLimits = { fuel: 2n ** 29n, limit: 2n ** 30n } as const;
 /** No further call starts after this much work, which is about 60 ms, so that writers do not wait long. */
@@ -33,6 +35,9 @@ export const dueOrderMax = {
 } as const;
 /** With this limit, a call's failure record fits into a row. */
 const dueLineBytesMax = 15_000;
+
+/** This reason is part of consensus. */
+const notACall = { cause: 'invalid', reason: 'the row is not a call, or is too long' };
 
 /** `source` is null for the call that a due order makes if it has no other. */
 type DueCall = {
@@ -86,7 +91,8 @@ function* finishOf(
   if (scanned === null) return null;
   const { input, version, result } = scanned;
   const row = yield* rowOfKey(overlay, input.key);
-  if (row.value === 'null') return null;
+  // Another request can have replaced the one that was scanned.
+  if (!sameBytes(digestOfRow(row), input.digest)) return null;
   const id = input.key.slice(schedulePrefixes.scans.length);
   const fields = { ...(parseJsonText(result) as JsonFields), id, version, timeMs: input.timeMs };
   return callOf(row, id, { scanned: fields });
@@ -158,11 +164,10 @@ function* applyCall(
   const { outcome, used, values } = yield* runOwnCall(terms, overlay, call);
   writes.pay(used);
   for (const [row, value] of values) writes.set(row, value);
-  const end = parseOutcome(outcome);
-  if (source !== null && end.cause !== null) {
-    const record = yield* rowOfKey(overlay, schedulePrefixes.failures + source.id);
-    writes.setAndPay(record, canonicalText({ ...end, key, message }));
-  }
+  const end = key === idleKey ? notACall : parseOutcome(outcome);
+  const recordKey = source && schedulePrefixes.failures + source.id;
+  if (end.cause !== null && isKey(recordKey))
+    writes.setAndPay(yield* rowOfKey(overlay, recordKey), canonicalText({ ...end, key, message }));
   return outcome;
 }
 

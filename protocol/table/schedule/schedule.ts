@@ -11,7 +11,10 @@
  *
  * The ledger's part is in `../../ledger/tables/`, and the rules are in spec/protocol/schedule.md.
  */
+
 import { mark } from '../../assert.ts';
+import { utf8 } from '../../bytes.ts';
+import { sha256 } from '../../crypto/hash.ts';
 import { timeMsMax } from '../../params.ts';
 import type { GroupResult, GroupTerms } from '../encoding/orders.ts';
 import {
@@ -33,6 +36,10 @@ import { sliceCountOf, spansOfScan } from './slices.ts';
 export function* rowOfKey(overlay: TrieOverlay, key: string): TableWork<TrieRow> {
   yield* overlay.load([key]);
   return overlay.rowAtHand(key)!;
+}
+
+export function digestOfRow({ value }: TrieRow): Uint8Array {
+  return sha256(utf8(value));
 }
 
 /** The row with the least key that has a prefix, with the group's changes so far. */
@@ -87,7 +94,7 @@ export function* reportSchedule(
   return (size) => {
     const slices = sliceCountOf(isWhole ? [size] : pieces) ?? 1;
     const isStarted = slices <= slicesMax && (scanned === null || hasFinished);
-    return { dueMs, scan: { key: request.key, slices, isStarted } };
+    return { dueMs, scan: { key: request.key, digest: digestOfRow(request), slices, isStarted } };
   };
 }
 
@@ -97,5 +104,6 @@ export function startedScan(terms: GroupTerms, { root, schedule }: GroupResult):
     return null;
   mark('SC14');
   const { table, createdMs, timeMs, rules } = terms;
-  return { table, root, key: schedule.scan.key, createdMs, timeMs, rules };
+  const { key, digest } = schedule.scan;
+  return { table, root, key, digest, createdMs, timeMs, rules };
 }

@@ -39,7 +39,7 @@ function scanOf(
   const view = viewOf(new Map([...rows, [key, { key: 'sum', message: {}, ranges }]]), '/');
   host.tries.add(view);
   const table = new Uint8Array(32);
-  const input = { table, root: view.root, key, createdMs: 1, timeMs: 2, rules: 8 };
+  const input = { table, root: view.root, key, digest: table, createdMs: 1, timeMs: 2, rules: 8 };
   const laneValue = (lane: number, lanes: number) =>
     encodeScanValue(host.run(runScanLane(input, { lane, lanes })).value);
   /** Merges the values of the lanes in this order, as the ledger does. */

@@ -249,7 +249,15 @@ const profile = {
 };
 
 const scanned = {
-  input: { table: id, root: cid, key: 'k'.repeat(200), createdMs: timeMs, timeMs, rules: 255 },
+  input: {
+    table: id,
+    root: cid,
+    key: 'k'.repeat(200),
+    digest: id,
+    createdMs: timeMs,
+    timeMs,
+    rules: 255,
+  },
   version: count,
   result: 'r'.repeat(totalsBytesMax + 16),
 };
@@ -655,7 +663,7 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
       schedule: {
         dueMs: timeMs,
         lines: { cid, bytes: 48_640 },
-        scan: { key: scanned.input.key, slices: sliceCountMax, isStarted: true },
+        scan: { key: scanned.input.key, digest: id, slices: sliceCountMax, isStarted: true },
       },
     },
     earners: times(4 * seats, id),

@@ -201,7 +201,8 @@ describe('a scheduled call', () => {
     t.write(malformed, ...ends, schedule(3, { name: 'c' }));
     t.drain();
     const rows = t.rows();
-    expect([...rows.keys()].filter((key) => key[0] === '_')).toHaveLength(2);
+    expect([...rows.keys()].filter((key) => key[0] === '_')).toHaveLength(3);
+    expect(rows.get('_failed/0')).toMatchObject({ key: '$schedule', cause: 'invalid' });
     expect(rows.get(`_failed/${callId(1, 'a')}`)).toMatchObject({ key: 'count', cause: 'trapped' });
     expect(rows.get(`_failed/${callId(2, 'b')}`)).toEqual({
       key: 'count',
@@ -363,6 +364,24 @@ describe('a scan', () => {
     });
     t.drain();
     expect(t.rows().get('ran:s')).toBeUndefined();
+  });
+
+  test('whose request is replaced gives its totals to no other', () => {
+    const t = running();
+    const order = t.order([scan('s', [['i/', 'i/', null]])]);
+    t.world.block([t.world.signed(t.world.keys.account(1), { kind: 'table', change: order })], {
+      stepMs: 100,
+    });
+    t.drain();
+    expect([t.rows().get('ran:s'), t.resultOf().totals]).toEqual([1, {}]);
+  });
+
+  test.each([192, 193])('with an id of %i bytes writes no key that is too long', (length) => {
+    const t = begin();
+    const request = { key: 'sum', message: { name: 's', end: 'refuse' }, ranges: [] };
+    t.write(['plan', { rows: [[`_scans/${'s'.repeat(length)}`, request]] }]);
+    t.drain();
+    expect([...t.rows().keys()].map((key) => key.length)).toEqual(length === 192 ? [200] : []);
   });
 
   test('whose job fails three times ends, and lets the next one run', () => {
