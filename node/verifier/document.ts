@@ -19,6 +19,7 @@ import type { JobReport } from './jobs/chain.ts';
 import { entryDocument } from './state-entry.ts';
 import { type CallWords, callWords } from './tables/call-words.ts';
 import { statementDocument } from './tables/row-statement.ts';
+import { scheduleOrigin } from './tables/schedule-origin.ts';
 import type { TableFields } from './tables/table.ts';
 import { idText } from './tables/table-facts.ts';
 import { tableRowsDocument } from './tables/table-rows.ts';
@@ -175,12 +176,14 @@ function tableDocument(proved: NonNullable<TableFields['proved']>): JsonFields {
   }
   if (proved.kind === 'outcome') {
     const reply = parseJson(proved.reply ?? 'null');
-    const words = callWords(proved);
+    const origin = scheduleOrigin(hex(proved.record.writer), proved.message);
+    const words = callWords(proved, origin);
     return {
       ...fields,
       message: parseJson(proved.message),
       reply,
       call: words && callDocument(words),
+      ...(origin && { schedule: origin }),
     };
   }
   return { ...fields, value: proved.value === null ? null : parseJson(proved.value) };

@@ -3,6 +3,7 @@ import { hex } from '../../protocol/bytes.ts';
 import type { Trust } from '../../protocol/receipt/trust/trust.ts';
 import { quotedName } from '../base/text.ts';
 import type { Fact, SignedPiece } from './evidence.ts';
+import { isSchedule, scheduleText } from './tables/schedule-origin.ts';
 import { participation } from './validators.ts';
 
 /** An account that submitted a job or a table's batch, or that owns the table that a proof is about. */
@@ -26,6 +27,7 @@ export function nameOf(key: string, trust: Trust | null): string | null {
 
 /** The whole key is shown, because an impostor can find one with the same first digits. */
 export function accountText(key: string, trust: Trust | null): string {
+  if (isSchedule(key)) return scheduleText;
   const name = nameOf(key, trust);
   return name === null ? key : `${quotedName(name)}, ${key}`;
 }
@@ -54,7 +56,7 @@ export function describeSubmitters(
       fact: {
         name: role,
         text: accountText(key, trust),
-        details: found === null ? [] : [remark],
+        details: found === null || isSchedule(key) ? [] : [remark],
         doubtful: tookPart,
       },
     };

@@ -128,7 +128,7 @@ class Requests(ClientTest):
         self.assertIn("SSL_CERT_FILE", error.message)
         tls = ssl.create_default_context(cafile=pem)
         self.assertEqual(Node(url, None, 30, tls).fetch("/", 2), b"12")
-        self.assertIn(b"User-Agent: anwansi-python (rules 7)\r\n", requests[0])
+        self.assertIn(b"User-Agent: anwansi-python (rules 8)\r\n", requests[0])
         self.assert_code("CLIENT_URL", Node, url.replace("https", "http"), None, 30, tls)
 
     def test_a_write_waits_as_asked_and_its_timeout_names_the_last_error(self) -> None:

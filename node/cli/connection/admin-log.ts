@@ -6,6 +6,7 @@ import type { ReportedFreshness } from '../../api-schema/schemas.ts';
 import { quotedName } from '../../base/text.ts';
 import type { PageOptions } from '../../client/http/http.ts';
 import { nameOf } from '../../verifier/submitters.ts';
+import { isSchedule, scheduleText } from '../../verifier/tables/schedule-origin.ts';
 import { latestList, shortened } from './connect.ts';
 
 export type AdminChanges = ReportedFreshness & {
@@ -32,6 +33,7 @@ export async function readAdminChanges(
 
 /** The first digits of a key, after its name in the trust file. */
 export function shortAccount(key: string, trust: Trust | null, digits = shortened(key)): string {
+  if (isSchedule(key)) return scheduleText;
   const name = nameOf(key, trust);
   return name === null ? digits : `${quotedName(name)} ${digits}`;
 }

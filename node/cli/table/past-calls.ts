@@ -13,6 +13,7 @@ import { accountText } from '../../verifier/submitters.ts';
 import { checkedKey } from '../../verifier/tables/batch.ts';
 import { callWords } from '../../verifier/tables/call-words.ts';
 import { TableError } from '../../verifier/tables/error.ts';
+import { originText, scheduleOrigin } from '../../verifier/tables/schedule-origin.ts';
 import { catalogued } from '../connection/transaction.ts';
 import { type Context, defineCommand, type OptionValues } from '../frame/command.ts';
 import { exitCodes, usageError } from '../frame/error.ts';
@@ -64,16 +65,18 @@ function placeText(one: Pick<RowHistoryChange, 'version' | 'order' | 'line' | 't
 }
 
 /** In a definition's words, if the message has one of its forms. A bulk operation has no key. */
-function callText(key: string | null, message: string): string {
+function callText(writer: string, key: string | null, message: string): string {
   const brief = (json: string): string => cutText(json, shownLengthMax);
   if (key === null) return `bulk operation ${brief(message)}`;
   const operation = /^[\w$]+$/.test(key) ? key : JSON.stringify(key);
-  const words = callWords({ key, message, reply: null });
-  if (words === null) return `${operation} ${brief(message)}`;
+  const due = scheduleOrigin(writer, message);
+  const why = due === null ? '' : `, ${originText(due)}`;
+  const words = callWords({ key, message, reply: null }, due);
+  if (words === null) return `${operation} ${brief(message)}${why}`;
   const { input, id, signed } = words;
   const origin =
     signed !== null ? ', a signed request' : id === null ? '' : `, id ${JSON.stringify(id)}`;
-  return `${operation}${input === null ? '' : ` ${brief(input)}`}${origin}`;
+  return `${operation}${input === null ? '' : ` ${brief(input)}`}${origin}${why}`;
 }
 
 function provedLines(proved: CallProof, trust: Trust): readonly string[] {
@@ -89,13 +92,14 @@ function provedLines(proved: CallProof, trust: Trust): readonly string[] {
   const { key, cause } = outcome;
   const message = JSON.stringify(outcome.message);
   const reply = JSON.stringify(outcome.reply);
-  const words = cause === null ? callWords({ key, message, reply }) : null;
+  const words =
+    cause === null ? callWords({ key, message, reply }, scheduleOrigin(writer, message)) : null;
   const end =
     words?.repeated && !outcome.request
       ? 'a repeat, not applied again'
       : outcomeOfMessage({ ...outcome, failure });
   const result = refused > 0 ? '' : `, with the result ${words?.result ?? reply}`;
-  return [`${start}  ${callText(key, message)}`, `${end}${result}`];
+  return [`${start}  ${callText(writer, key, message)}`, `${end}${result}`];
 }
 
 export const tableProve = defineCommand({
@@ -155,7 +159,8 @@ function printEntry({ output }: Context, entry: RowHistoryEntry, trust: Trust | 
     return;
   }
   const { kind, writer, operation, message, before, after } = entry;
-  const what = message === null ? (writeTexts[kind] ?? kind) : callText(operation, message);
+  const what =
+    message === null ? (writeTexts[kind] ?? kind) : callText(writer!, operation, message);
   const who = writer === null ? '' : `  ${accountText(writer, trust)}`;
   const lines = [
     `${placeText(entry)}${who}  ${what}`,

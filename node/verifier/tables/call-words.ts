@@ -9,6 +9,8 @@ import { parseJson } from '../../../protocol/json.ts';
 import { readSignedReply } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../../protocol/table/row.ts';
 
+import type { ScheduleOrigin } from './schedule-origin.ts';
+
 /** `input`, `result` and `signed` are JSON. */
 export type CallWords = {
   readonly operation: string;
@@ -36,9 +38,21 @@ const has = (value: CallFields, ...names: string[]): boolean =>
   namesOf(value) === JSON.stringify(names.sort());
 const textOf = (value: unknown): string | null => (value === undefined ? null : valueText(value));
 
-/** Returns null for any other form. Show the key, the message and the reply then. */
-export function callWords({ key, message, reply }: TextCall): CallWords | null {
-  const sent = parseJson(message);
+/** `left` and `isSigned` only limit the calls that can follow. A repetition is shown whole, with its stored totals. */
+function withoutOrigin(sent: unknown, { kind }: ScheduleOrigin): unknown {
+  const { scheduled: _id, scanned: _scan, left: _left, isSigned: _is, ...rest } = Object(sent);
+  return kind === 'repetition' ? sent : rest;
+}
+
+/**
+ * Returns null for any other form. Show the key, the message and the reply then.
+ * @param origin - For a call of the schedule. The terms then leave out the fields that it stands for.
+ */
+export function callWords(
+  { key, message, reply }: TextCall,
+  origin: ScheduleOrigin | null = null,
+): CallWords | null {
+  const sent = origin === null ? parseJson(message) : withoutOrigin(parseJson(message), origin);
   const answer = reply === null ? {} : parseJson(reply);
   if (!isObject(sent) || !isObject(answer)) return null;
   const { repeated, ...end } = answer;

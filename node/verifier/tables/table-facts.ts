@@ -24,6 +24,7 @@ import { dateText } from '../text.ts';
 import { type CallWords, callWords } from './call-words.ts';
 import { controlText } from './control-text.ts';
 import { mayHaveTransactions, receiptLimitText } from './refusals.ts';
+import { originText, type ScheduleOrigin, scheduleOrigin } from './schedule-origin.ts';
 
 /** If all seats of a lane lie, they can name any bytes as a root. */
 export const idText = (cid: Uint8Array): string => (isCid(cid) ? formatCid(cid) : hex(cid));
@@ -251,18 +252,46 @@ function callTexts({ operation, input, id, createdMs, signed }: CallWords): Repo
   };
 }
 
+function originFacts(origin: ScheduleOrigin): readonly Fact[] {
+  const facts = factsOf({
+    origin: `${originText(origin)}, with the id ${JSON.stringify(origin.id)}`,
+  });
+  if (origin.kind !== 'finish') return facts;
+  const { timeMs, totals, failure } = origin;
+  const lines = Object.entries(totals ?? {}).flatMap(([kind, named]) =>
+    Object.entries(named ?? {}).map(([name, total]) =>
+      oneLine(`${kind} ${JSON.stringify(name)}: ${total}`),
+    ),
+  );
+  const end = failure
+    ? factsOf({ totals: `none: the scan failed with ${JSON.stringify(failure)}` })
+    : [{ name: 'totals', text: counted(lines.length, 'total'), lines }];
+  return [...facts, ...factsOf({ scanned: `the rows as of ${dateText(timeMs)}` }), ...end];
+}
+
+const repetitionWarning =
+  'The totals in this message come from a stored row. This proof does not show that a scan computed them.';
+
 export function messageOutcome(proved: ProvedAs<'outcome'>): ProvedOutcome {
   const { record, order, line, key, message } = proved;
-  const words = callWords(proved);
+  const origin = scheduleOrigin(hex(record.writer), message);
+  const words = callWords(proved, origin);
   const { title, texts, ...end } = endOfMessage(proved, words);
   return {
     ...end,
-    title: `${title} in version ${record.version + 1}`,
-    facts: factsOf({
-      began: dateText(record.timeMs),
-      line: `${line} of ${record.messages}, in ${orderText(record, order)}`,
-      ...(words === null ? { key: JSON.stringify(key), message } : callTexts(words)),
-      ...texts,
+    ...(origin && { summary: `This message is ${originText(origin)}. ${end.summary}` }),
+    ...(origin?.kind === 'repetition' && {
+      warnings: [repetitionWarning, ...(end.warnings ?? [])],
     }),
+    title: `${title} in version ${record.version + 1}`,
+    facts: [
+      ...factsOf({
+        began: dateText(record.timeMs),
+        line: `${line} of ${record.messages}, in ${orderText(record, order)}`,
+        ...(words === null ? { key: JSON.stringify(key), message } : callTexts(words)),
+      }),
+      ...(origin === null ? [] : originFacts(origin)),
+      ...factsOf(texts),
+    ],
   };
 }

@@ -470,7 +470,7 @@ class Receipt(Proof):
         return min(1, paid * Fraction(ways, comb(self.n, size)))
 
 
-VERSIONS = {1, 2, 3, 4, 5, 6, 7}
+VERSIONS = {1, 2, 3, 4, 5, 6, 7, 8}
 
 KINDS_SAID = {1: ('commit', 'abstain', 'reveal', 'open'),
               2: ('commit', 'abstain', 'name', 'publish')}

@@ -31,6 +31,7 @@ import { damaged, mutated } from '../../support/receipt/verdict-cases.ts';
 import { unpackFiles } from '../../support/released/recording.ts';
 import { partScene } from '../../support/tables/part-proofs.ts';
 import { refusalScene, requestCases } from '../../support/tables/refusal-scene.ts';
+import { scheduleProofs } from '../../support/tables/scan-scene.ts';
 import { tableScene } from '../../support/tables/scene.ts';
 import { statementScene } from '../../support/tables/statement-scene.ts';
 import { trieScene } from '../../support/tables/trie-scene.ts';
@@ -129,6 +130,26 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
   test('verifies the proofs of a network with rules 7', async () => {
     const files = Object.entries(partScene(7).honest);
     expect(new Set(await compare(withTrust(files)))).toEqual(new Set([0, 8]));
+  });
+
+  test('verifies the proofs of a network with rules 8, and tells a finish from its imitations', async () => {
+    const { scanned, proofs } = scheduleProofs();
+    const { honest, forged } = partScene(8);
+    expect(new Set(await compare(withTrust(Object.entries(honest))))).toEqual(new Set([0, 8]));
+    expect(await compare(withTrust(forged))).not.toContain(0);
+    const lines = withTrust(Object.entries(proofs));
+    expect(await compare(lines)).toEqual([0, 0, 0, 0]);
+    const script = `import anwansi, json, sys
+calls = [anwansi.verify(file, "dev").proved for file in sys.argv[1:]]
+print(json.dumps([[call.is_scheduled, call.scanned] for call in calls]))`;
+    const words = ['-B', '-c', script, ...lines.map(([, file]) => file!)];
+    const output = execFileSync(pythonPath!, words, { cwd: join(packageRoot, 'python') });
+    expect(JSON.parse(output.toString())).toEqual([
+      [true, expect.objectContaining({ ...JSON.parse(scanned.result), version: scanned.version })],
+      [true, null],
+      [true, null],
+      [false, null],
+    ]);
   });
 
   test('agrees on altered copies of the released proofs', async () => {
