@@ -80,7 +80,8 @@ export type Reexecution = {
     table: Uint8Array,
     record: TransitionRecord,
     copies: readonly Uint8Array[],
-    order?: TaggedOrder,
+    order: TaggedOrder | undefined,
+    trust: Trust | null,
   ) => Promise<CheckOutcome<true>>;
 };
 

@@ -77,7 +77,7 @@ function reexecution(
       const { files } = executor;
       return reexecuteStages(work, { executor, files, scratch, width, signal, emit: () => {} });
     },
-    transition: async (table, record, copies, order) => {
+    transition: async (table, record, copies, order, trust) => {
       const { reexecuteTransition } = await import('../../client/tables/local/reexecute.ts');
       const executor = await sandbox();
       const client = await openClient(node, context);
@@ -86,6 +86,7 @@ function reexecution(
         executor,
         files: executor.files,
         copies,
+        trust,
         signal,
       };
       return reexecuteTransition(table, record, rerun, order);

@@ -3,7 +3,9 @@
  *
  * The follower keeps a copy of the rows. It takes the table's *records* by their numbers, which are
  * consecutive, so a node cannot leave one out. It runs each completed transition again, and must arrive at
- * the root in the record's receipt. A node can only stall the feed, which the time of its head reveals.
+ * the root in the record's receipt. It also repeats each scan (`scans.ts`).
+ * A node can only stall the feed, which the time of its head reveals, or withhold the rows of a scan that
+ * began before the feed, which the feed reports.
  *
  * Failed transitions make no version. A deletion makes one without a record (Z57), and so does creating
  * the table again in format 2 (Z112).
@@ -23,6 +25,7 @@ import {
   replayRecord,
 } from './replay.ts';
 import { type BuiltVersion, Replica, type TrieReplicaMaker } from './replica.ts';
+import { ScanChecker } from './scans.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError, isGap } from './source.ts';
 import { type FeedPosition, type ProvedPosition, positionOf } from './start.ts';
 
@@ -68,7 +71,8 @@ export async function* followFeed(
   const { signal } = session;
   const replica = new Replica(source, options.after?.built, options.makeTries);
   const programs = programLoader(session, source);
-  const deps = { table, source, replica, sandboxFor: programs.sandboxFor };
+  const scans = new ScanChecker(source);
+  const deps = { table, source, replica, scans, sandboxFor: programs.sandboxFor };
   let position: FeedPosition | undefined = options.after;
   let skips = position === undefined;
   /** The chain time at which the node last lacked something. */
@@ -93,6 +97,7 @@ export async function* followFeed(
           gapCount = 0;
           position = { version: step.version, root: step.root, next: step.next };
           if (step.kind === 'failed') continue;
+          if (step.uncheckedScan !== undefined) session.advise?.(uncheckedText(step));
           yield { ...step, separator };
           await replica.keepOnly(position);
         }
@@ -117,6 +122,10 @@ export async function* followFeed(
   } finally {
     await programs.close();
   }
+}
+
+function uncheckedText({ version, uncheckedScan }: FeedVersion): string {
+  return `the totals of the scan that version ${version} finishes are not checked, because the node no longer has version ${uncheckedScan}; they rest on the validators alone`;
 }
 
 function isBehind({ version, next }: FeedPosition, { head }: FeedHead): boolean {

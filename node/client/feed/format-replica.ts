@@ -45,6 +45,8 @@ export type FormatReplica = {
 /** A copy of a table of format 2. */
 export type TrieFormatReplica = FormatReplica & {
   readonly trieAt: (at: VersionName) => Promise<Pick<TrieView, 'separator' | 'top'>>;
+  /** Runs work that makes no version. */
+  read<T>(at: VersionName, work: TableWork<T>, box: TableSandbox | null): Promise<T>;
 };
 
 /** Yields the lines for each of the 256 first bytes of a path, in order. */

@@ -31,7 +31,7 @@ export type SentMessage = WatchedMessage<string> & {
   readonly failure: string | null;
 };
 
-/** Everything in it is verified, but a conversion only by its receipt. */
+/** Everything in it is verified, but a conversion and the totals of a scan only by its receipt. */
 export type VersionDetails = {
   readonly version: number;
   /** The transition that made it; null for version 0, and for a deletion or a new creation. */

@@ -8,6 +8,7 @@ import {
   type GroupLog,
   groupLogCodec,
   orderBytesMax,
+  scheduleTermsOf,
 } from '../../../protocol/table/encoding/orders.ts';
 import { unlessFailed } from '../../../protocol/table/host.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
@@ -18,7 +19,8 @@ import type { TableSession } from '../tables/session.ts';
 import type { TextChange } from './format-replica.ts';
 import { type CallChanges, runGroupWithChanges } from './group-changes.ts';
 import type { Replica } from './replica.ts';
-import type { FeedSource } from './source.ts';
+import type { ScanChecker, ScanRunner } from './scans.ts';
+import { type FeedSource, isGap } from './source.ts';
 
 /** `lines` are its messages, or null for an edit. */
 export type TextOrder = {
@@ -42,6 +44,8 @@ export type ReplayedVersion = {
   readonly kind: 'orders' | 'batch' | 'edit' | 'conversion';
   readonly orders: readonly TextOrder[];
   readonly changes: Iterable<TextChange>;
+  /** Set if it finishes a scan that could not be repeated, because its rows are gone: the scanned version. */
+  readonly uncheckedScan?: number;
 };
 
 export type ReplayDeps = {
@@ -50,6 +54,8 @@ export type ReplayDeps = {
   readonly replica: Replica;
   /** Null if the node lacks the program. */
   readonly sandboxFor: (record: TransitionRecord) => Promise<TableSandbox | null>;
+  /** Without it, the result of a scan is taken from the log. */
+  readonly scans?: ScanChecker;
 };
 
 /**
@@ -89,7 +95,7 @@ type RecordRun = ReplayDeps & {
 /** Null if the result is not that of the record. */
 async function replay(run: RecordRun): Promise<ReplayedVersion | null> {
   const { replica, record, root, input } = run;
-  if (isGroup(record)) return replayOrders(run, groupLogCodec.decode(input));
+  if (isGroup(record)) return replayGroup(run, groupLogCodec.decode(input));
   if (isConversion(record)) {
     const hasSameRows = sameBytes(await replica.convert(record), root);
     return hasSameRows ? { kind: 'conversion', orders: [orderOf(record)], changes: [] } : null;
@@ -104,10 +110,25 @@ function refusalsAt({ blobs }: Replica, cid: Uint8Array | null): readonly TableR
   return cid === null ? [] : refusalsIn(blobs.get(cid)!);
 }
 
-async function replayOrders(
-  { replica, record, root, sandbox }: RecordRun,
-  log: GroupLog,
-): Promise<ReplayedVersion | null> {
+function scanRunner({ replica, sandbox }: RecordRun): ScanRunner {
+  return (at, work) => replica.read(at, work, sandbox);
+}
+
+/** Rows that nobody keeps must not stop a feed for good. */
+async function replayGroup(run: RecordRun, log: GroupLog): Promise<ReplayedVersion | null> {
+  let unchecked = {};
+  try {
+    await run.scans?.finish(run.record, log.terms, scanRunner(run));
+  } catch (error) {
+    if (!isGap(error)) throw error;
+    unchecked = { uncheckedScan: scheduleTermsOf(log.terms)!.scanned!.version };
+  }
+  const made = await replayOrders(run, log);
+  return made && { ...made, ...unchecked };
+}
+
+async function replayOrders(run: RecordRun, log: GroupLog): Promise<ReplayedVersion | null> {
+  const { replica, record, root, sandbox, scans } = run;
   const result = await replica.run(record, unlessFailed(runGroupWithChanges(log)), sandbox);
   if ('failure' in result || !sameBytes(result.root, root)) return null;
   if (!hasLoggedOutcomes(result, log, record.batch?.cid ?? result.log.cid)) return null;
@@ -132,6 +153,7 @@ async function replayOrders(
       callChanges: result.callChanges[place]!,
     };
   });
+  await scans?.start(record, log.terms, result, scanRunner(run));
   return { kind: 'orders', orders, changes: result.changes };
 }
 

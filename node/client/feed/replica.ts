@@ -66,6 +66,9 @@ export class Replica {
   readonly run: FormatReplica['run'] = (at, work, sandbox) =>
     this.#replicaOf(at).run(at, work, sandbox);
 
+  readonly read: TrieFormatReplica['read'] = (at, work, sandbox) =>
+    this.#tries.read(at, work, sandbox);
+
   /** Null in format 1, which has no separator. */
   async separatorAt(at: VersionName): Promise<string | null> {
     return formatOf(at) === 2 ? (await this.#tries.trieAt(at)).separator : null;

@@ -111,10 +111,12 @@ export class TrieReplica implements TrieFormatReplica {
     return view;
   }
 
-  async run<T extends RunEnd>(
+  /** @param tries - Receives the trie that the work makes. */
+  async read<T>(
     at: VersionName,
     work: TableWork<T>,
     sandbox: TableSandbox | null,
+    tries = new LocalTries(),
   ): Promise<T> {
     const base = await this.trieAt(at);
     const isComplete = (base.isComplete ??= missingIn(base.top).length === 0);
@@ -124,14 +126,23 @@ export class TrieReplica implements TrieFormatReplica {
         view = new UnpackingView(base);
       return isComplete ? (kept ?? view) : this.#fill(at, kept ?? view, queries);
     };
+    return driveTable(work, { blobs: this.#blobs, sandbox, tries, openTrie });
+  }
+
+  async run<T extends RunEnd>(
+    at: VersionName,
+    work: TableWork<T>,
+    sandbox: TableSandbox | null,
+  ): Promise<T> {
     const tries = new LocalTries();
-    const end = await driveTable(work, { blobs: this.#blobs, sandbox, tries, openTrie });
+    const end = await this.read(at, work, sandbox, tries);
     const made: RunEnd = end;
     // A group leaves its trie, and a bulk batch only its patch.
     if ('failure' in made) return end;
     const patch = patchOf(made);
+    const base = await this.trieAt(at);
     if (patch !== null)
-      this.#keep(tries.get(made.root) ?? (await this.#patched(at, base, patch)), isComplete);
+      this.#keep(tries.get(made.root) ?? (await this.#patched(at, base, patch)), base.isComplete);
     return end;
   }
 

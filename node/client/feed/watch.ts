@@ -82,7 +82,7 @@ export type WatchedOrder = Pick<TextOrder, 'place' | 'writer' | 'tag' | 'entry' 
 };
 
 /** One version of a table. A `delete` removes all rows, and lists no changes. A `conversion` has none. */
-export type WatchedVersion = Pick<FeedVersion, 'version' | 'kind' | 'timeMs'> & {
+export type WatchedVersion = Pick<FeedVersion, 'version' | 'kind' | 'timeMs' | 'uncheckedScan'> & {
   readonly root: string;
   readonly orders: readonly WatchedOrder[];
   readonly changes: Iterable<RowChange>;
@@ -210,12 +210,13 @@ export async function* watchTable(
     once,
     onHead: ({ head: { version }, timeMs }) => onHead?.({ version, timeMs }),
   });
-  for await (const { version, kind, timeMs, root, orders, changes } of feed)
+  for await (const { version, kind, timeMs, root, orders, changes, uncheckedScan } of feed)
     yield {
       version,
       kind,
       timeMs,
       root: cidView(root),
+      ...(uncheckedScan !== undefined && { uncheckedScan }),
       orders: orders.map((order) => {
         const { place, writer, tag, entry, failure } = order;
         const messages = lazily(() => messagesOf(order), parsedMessage);

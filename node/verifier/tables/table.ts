@@ -134,7 +134,7 @@ export async function compareRowCopies(
 
 async function compareCopies(
   proved: TaggedProof,
-  { name, copies, host }: VerifyRequest,
+  { name, copies, host, trust }: VerifyRequest,
 ): Promise<TableCopies> {
   if ('head' in proved) return compareRowCopies(proved.head, { name, copies });
   const { input, reexecute } = copies;
@@ -153,7 +153,13 @@ async function compareCopies(
     findings.push(reportFinding('same-input', holds(isSameBatch, true)));
   if (reexecute !== undefined && !rows.some((row) => 'code' in row)) {
     const own = [copy, batch].flatMap((one) => one?.bytes ?? []);
-    const outcome = await reexecute.transition(proved.table, proved.record, own, proved.order);
+    const outcome = await reexecute.transition(
+      proved.table,
+      proved.record,
+      own,
+      proved.order,
+      trust,
+    );
     findings.push(reportFinding('reexecution', outcome));
   }
   if (batch === undefined || outcomesRootOf(proved.order) === null)

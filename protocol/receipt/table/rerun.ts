@@ -36,7 +36,8 @@ export type RecordedRun = {
   readonly order?: TaggedOrder | undefined;
 };
 
-function needsLog({ record, order }: RecordedRun): boolean {
+/** Whether the input of a rerun is the log of a group. */
+export function needsLog({ record, order }: RecordedRun): boolean {
   return isGroup(record) || (order?.count ?? 1) > 1 || order?.size === 'large';
 }
 

@@ -6,6 +6,7 @@ import type { TableSession } from '../../../node/client/tables/session.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import type { TableChange } from '../../../protocol/table/encoding/change.ts';
 import { runSequence } from '../../../protocol/table/transact/sequence.ts';
+import type { TableHost } from './model.ts';
 import { TableWorld } from './world.ts';
 
 const payment = [['a', { cents: 1, to: 'b' }]];
@@ -33,20 +34,35 @@ const swaps = [
 send([1, world.order(table, swaps, { fuelMax: 2n ** 30n, entry: 'transact' })]);
 export const records = world.records(table);
 
-const executor = {
-  files: { write: async () => 'bank', remove: async () => {} },
-  render: async (_path: string, _parameters: Uint8Array, input: Uint8Array) =>
-    world.host.program(input),
-  transact: async ({ task, rows }: TransactRun) => {
-    const sequence = runSequence(task, rows, () => world.host.transaction);
-    for (let next = sequence.next(); ; next = sequence.next()) {
-      if (next.done) return { kind: 'transacted', result: next.value };
-      await rows.load(next.value);
-    }
-  },
-};
-const { signal } = new AbortController();
-const session = { signal, executor: async () => executor } as unknown as TableSession;
+/** A session that runs the programs of a host. */
+export function sessionOfHost(host: TableHost): TableSession {
+  const executor = {
+    files: { write: async () => 'bank', remove: async () => {} },
+    render: async (_path: string, _parameters: Uint8Array, input: Uint8Array) =>
+      host.program(input),
+    transact: async ({ task, rows }: TransactRun) => {
+      const sequence = runSequence(task, rows, () => host.transaction);
+      for (let next = sequence.next(); ; next = sequence.next()) {
+        if (next.done) return { kind: 'transacted', result: next.value };
+        await rows.load(next.value);
+      }
+    },
+  };
+  const { signal } = new AbortController();
+  return { signal, executor: async () => executor } as unknown as TableSession;
+}
+
+/** What a source takes from the blobs and the tries of a host. */
+export function contentOfHost(host: TableHost): Omit<FeedSource, 'head' | 'record'> {
+  return {
+    input: async ({ batch }) => (batch === null ? new Uint8Array(0) : host.get(batch.cid)),
+    program: async () => new Uint8Array(1),
+    orders: async () => null,
+    list: async (_, cid) => host.get(cid),
+    page: async (_, __, { cid }) => host.get(cid),
+    witness: async (_, cid, queries) => host.view(cid, queries),
+  };
+}
 
 /** Follows a table whose latest transition has this record. */
 export function feedOf(record: TransitionRecord, changes: Partial<FeedSource>, once: boolean) {
@@ -56,14 +72,9 @@ export function feedOf(record: TransitionRecord, changes: Partial<FeedSource>, o
   const source: FeedSource = {
     head: async () => ({ head, timeMs: 0, proof }),
     record: async () => ({ record, proof }),
-    input: async ({ batch }) => (batch === null ? new Uint8Array(0) : world.host.get(batch.cid)),
-    program: async () => new Uint8Array(1),
-    orders: async () => null,
-    list: async (_, cid) => world.host.get(cid),
-    page: async (_, __, { cid }) => world.host.get(cid),
-    witness: async (_, cid, queries) => world.host.view(cid, queries),
+    ...contentOfHost(world.host),
     ...changes,
   };
   const after = { version, root, next: number };
-  return followFeed(session, table, source, { after, once });
+  return followFeed(sessionOfHost(world.host), table, source, { after, once });
 }

@@ -7,9 +7,11 @@ import {
   type GroupResult,
   toldTerms,
 } from '../../../../protocol/table/encoding/orders.ts';
+import { isDueOrder } from '../../../../protocol/table/encoding/schedule.ts';
 import type { TableFailure } from '../../../../protocol/table/failure.ts';
 import { runGroup } from '../../../../protocol/table/group.ts';
 import { unlessFailed } from '../../../../protocol/table/host.ts';
+import { failed } from '../../../../protocol/table/transact/output.ts';
 import { trieBytesMax } from '../../../../protocol/table/trie/node.ts';
 import type { MessageNote } from '../../../base/interfaces.ts';
 import { type UnpricedStart, unpricedGroup } from '../../../program/local-table.ts';
@@ -49,11 +51,21 @@ export async function groupOfBatches(
 export async function localRerun(
   session: TableSession,
   program: Uint8Array | null,
-): Promise<Required<Omit<TransitionRerun, 'onTransactions'>>> {
+): Promise<Required<Omit<TransitionRerun, 'onTransactions' | 'trust'>>> {
   const { node, signal } = session;
   const copies = program === null ? [] : [(await programOf(session, program)).bytes];
   const executor = await session.executor();
   return { node, signal, executor, files: executor.files, copies };
+}
+
+/** A due order runs each call by itself, and goes on after one that has exceeded its limits, which is null. */
+function withDueCall(earlier: NotedOrder | undefined, call: NotedOrder | null): NotedOrder {
+  const outcome = call?.outcomes[0] ?? failed('out-of-fuel', 'out-of-fuel').outcome;
+  const note = call?.notes[0] ?? { source: '', log: [], fuel: 0n };
+  return {
+    outcomes: [...(earlier?.outcomes ?? []), outcome],
+    notes: [...(earlier?.notes ?? []), note],
+  };
 }
 
 /** @throws TableHostError */
@@ -66,7 +78,9 @@ export async function runGroupLocally(session: TableSession, log: GroupLog): Pro
     {
       ...(await localRerun(session, program)),
       onTransactions: ({ result, notes }, { place }) => {
-        if (result.end === 'done') noted.set(place, { outcomes: result.outcomes, notes });
+        const ran = result.end === 'done' ? { outcomes: result.outcomes, notes } : null;
+        if (isDueOrder(log.orders[place]!)) noted.set(place, withDueCall(noted.get(place), ran));
+        else if (ran !== null) noted.set(place, ran);
       },
     },
   );

@@ -4,14 +4,21 @@ import { sameBytes } from '../../../../protocol/bytes.ts';
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../../protocol/params.ts';
-import type { TaggedOrder } from '../../../../protocol/receipt/table/audit.ts';
+import { auditTableProof, type TaggedOrder } from '../../../../protocol/receipt/table/audit.ts';
 import {
+  needsLog,
   type RecordedRun,
   rerunInput,
   rerunRecord,
 } from '../../../../protocol/receipt/table/rerun.ts';
-import { type CheckOutcome, cannotTell, holds } from '../../../../protocol/receipt/verdict.ts';
-import { noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
+import type { Trust } from '../../../../protocol/receipt/trust/trust.ts';
+import {
+  type CheckOutcome,
+  cannotTell,
+  fails,
+  holds,
+} from '../../../../protocol/receipt/verdict.ts';
+import { groupLogCodec, noSuccessCode } from '../../../../protocol/table/encoding/orders.ts';
 import type { TableWork } from '../../../../protocol/table/host.ts';
 import type { LocalSandbox } from '../../../base/interfaces.ts';
 import { ClientError } from '../../../program/error.ts';
@@ -22,6 +29,8 @@ import {
   TableHostError,
 } from '../../../program/local-table.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
+import { ScanChecker, type ScanRunner } from '../../feed/scans.ts';
+import type { FeedRecord } from '../../feed/source.ts';
 import { ApiError } from '../../http/error.ts';
 import type { Client } from '../../http/http.ts';
 import { tableEndpoints } from '../endpoints.ts';
@@ -35,6 +44,8 @@ export type TransitionRerun = LocalSandbox & {
   readonly node: Client;
   /** The reader's own copies of blobs. Missing blobs are fetched from the node. */
   readonly copies?: readonly Uint8Array[];
+  /** Verifies the receipt of a version that was scanned. Without it, a finish cannot be run again. */
+  readonly trust?: Trust | null;
   readonly onTransactions?: MemoryTableHost['onTransactions'];
 };
 
@@ -62,8 +73,12 @@ export async function reexecuteTransition(
     const input = await fetchInput(run, rerun);
     const copies = [...(rerun.copies ?? []), input];
     const start = { ...record, table, batch: null };
-    return (await runOnVersion(rerunRecord(run, input), start, { ...rerun, copies })).end;
+    const { end } = await runOnVersion(rerunRecord(run, input), start, { ...rerun, copies });
+    const hasScan = end.value !== null && needsLog(run) && (await rerunScan(run, input, rerun));
+    return hasScan ? holds(`${end.because}, and so was the scan that it finishes`, true) : end;
   } catch (error) {
+    if (error instanceof TableError && error.code === 'AUDIT_REEXECUTION')
+      return fails(error.code, error.message);
     const kinds = [ApiError, ClientError, TableError, TableHostError];
     if (!kinds.some((kind) => error instanceof kind)) throw error;
     return cannotTell(
@@ -71,6 +86,27 @@ export async function reexecuteTransition(
       `the transition could not be run again: ${(error as Error).message}`,
     );
   }
+}
+
+/** Returns whether it has run a scan. @param input - The log of a group. */
+async function rerunScan(
+  { table, record }: RecordedRun,
+  input: Uint8Array,
+  rerun: TransitionRerun,
+): Promise<boolean> {
+  const { node, signal, trust = null } = rerun;
+  const ask = tableEndpoints(node, { signal });
+  const recordAt = async (number: number): Promise<FeedRecord | null> => {
+    const proof = await ask.receipt(table, number).catch(nullIfUnavailable);
+    const proved = proof && auditTableProof(proof, trust, { nowMs: Date.now() }).proved;
+    if (proved?.kind !== 'transition' || proved.order || !sameBytes(proved.table, table))
+      return null;
+    return proved.record.number === number ? { record: proved.record, proof: proof! } : null;
+  };
+  const run: ScanRunner = async (at, work) =>
+    (await runOnVersion(work, { ...at, table, batch: null, program: record.program }, rerun)).end;
+  const { terms } = groupLogCodec.decode(input);
+  return new ScanChecker({ record: recordAt }).finish(record, terms, run);
 }
 
 /** A log and the lines of an order were never uploaded, so they are requested by the record's number. */

@@ -8,6 +8,7 @@
 import { assert } from '../../../../protocol/assert.ts';
 import { minBigInt } from '../../../../protocol/big-integers.ts';
 import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
+import { isDueOrder } from '../../../../protocol/table/encoding/schedule.ts';
 import { bytesOfLines, linesOfBytes } from '../../../../protocol/table/row.ts';
 import { isApplied } from '../../../../protocol/table/transact/outcomes.ts';
 import { abortable } from '../../../base/async.ts';
@@ -100,12 +101,15 @@ async function findSources(
     if (ran && ran.outcomes[ranAt] === outcomes[at]) found.set(index, ran.notes[ranAt]!.source);
   };
 
-  const batches = wanted.map(({ at }) => ({ bytes: bytesOfLines([lines[at]!]), count: 1 }));
-  const alone = await runGroupLocally(
-    session,
-    await groupOfBatches(session, head, { ...record, table, program }, batches),
-  );
-  for (const [place, one] of wanted.entries()) take(alone, place, 0, one);
+  // The calls of a due order come from the table's rows, so they cannot run alone.
+  if (!isDueOrder(record)) {
+    const batches = wanted.map(({ at }) => ({ bytes: bytesOfLines([lines[at]!]), count: 1 }));
+    const alone = await runGroupLocally(
+      session,
+      await groupOfBatches(session, head, { ...record, table, program }, batches),
+    );
+    for (const [place, one] of wanted.entries()) take(alone, place, 0, one);
+  }
 
   // A refusal is an ordinary outcome, and is not worth running the orders of others.
   const missing = wanted.filter(
