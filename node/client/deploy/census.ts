@@ -29,6 +29,8 @@ export type RowCensus = {
   hasSettings: boolean;
   /** Whether a deployment has begun, and may yet finish. */
   hasToken: boolean;
+  /** Whether a scheduled call or a scan is waiting. */
+  hasSchedule: boolean;
 };
 
 const sampleCountMax = 4;
@@ -45,6 +47,7 @@ export const emptyCensus = (): RowCensus => ({
   outOfBounds: new Map(),
   hasSettings: false,
   hasToken: false,
+  hasSchedule: false,
 });
 
 function raise(times: Map<string, number>, name: string, timeMs: number): void {
@@ -62,6 +65,7 @@ export function noteRow(
   const name = collectionOfKey(key);
   const [owner = '', item] = key.startsWith('_') ? key.slice(name.length + 1).split('/') : [];
   if (key === deploymentKey) census.hasToken = true;
+  else if (/^_(schedule|scans)\//.test(key)) census.hasSchedule = true;
   else if (key.startsWith(indexStatePrefix)) census.states.add(owner);
   else if (key.startsWith(callerKey(''))) {
     const { createdMs, horizonMs = 0 } = Object(JSON.parse(text));

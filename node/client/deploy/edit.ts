@@ -133,7 +133,9 @@ export async function repairEdit(
   target: Omit<DeploymentTarget, 'install'>,
   version: OpenedVersion,
 ): Promise<void> {
-  await withInstalled(version, (program) =>
+  const { census } = await withInstalled(version, (program) =>
     migrate(target, null, version, program, program.outline, {}),
   );
+  // The network notices the calls that an edit has written only after a call has opened the schedule (SC1).
+  if (census.hasSchedule) await target.access.send({ key: '$schedule', message: null }, {});
 }
