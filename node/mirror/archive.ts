@@ -115,18 +115,6 @@ export async function rebuild(
   return built;
 }
 
-/** Adds an earlier version to `tries`, if the mirror has it. @throws TableError MIRROR_DAMAGED */
-export async function restoreVersion(
-  database: MirrorDatabase,
-  tries: StoredTries,
-  prefix: string,
-  version: number,
-): Promise<void> {
-  const sql = `select * from ${prefix}_versions where version = ?`;
-  const [stored] = await database.query<MirroredVersion>(sql, [version]);
-  if (stored) await rebuild(database, tries, prefix, linesAt(database, prefix, version), stored);
-}
-
 async function readerOf(built: BuiltVersion, tries: StoredTries): Promise<OpenedPages> {
   if (built.format === 2)
     return trieVersion(async (_, view) => view ?? tries.view(built.trie.root));

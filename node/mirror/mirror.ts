@@ -25,14 +25,7 @@ import { messagesOf } from '../client/feed/watch.ts';
 import { idOfCall } from '../client/tables/read/prove-call.ts';
 import type { TableSession } from '../client/tables/session.ts';
 import { TableError } from '../verifier/tables/error.ts';
-import {
-  currentLines,
-  damaged,
-  type MirroredVersion,
-  rebuild,
-  restoreVersion,
-  rowCount,
-} from './archive.ts';
+import { currentLines, damaged, type MirroredVersion, rebuild, rowCount } from './archive.ts';
 import { forRows, inTransaction, type MirrorDatabase, type MirrorValue } from './database.ts';
 import {
   destinationOf,
@@ -224,8 +217,7 @@ async function follow(
   for await (const next of followFeed(session, table, fetcher.source, {
     after,
     snapshot,
-    makeTries: (_, blobs) =>
-      new StoredReplica(tries, source, blobs, (at) => restoreVersion(database, tries, prefix, at)),
+    makeTries: (_, blobs) => new StoredReplica(tries, source, blobs),
     once,
     skipGaps,
     onHead,
@@ -311,17 +303,8 @@ async function store(
     );
   const time = timeMs === null ? null : new Date(timeMs).toISOString();
   const writer = orders.length === 1 ? orders[0]!.writer : null;
-  await insert('versions', [
-    [
-      version,
-      kind,
-      time,
-      writer,
-      formatCid(next.root as Cid),
-      next.proof,
-      next.uncheckedScan ?? null,
-    ],
-  ]);
+  const evidence = [formatCid(next.root as Cid), next.proof, Number(next.uncheckedScan ?? 0)];
+  await insert('versions', [[version, kind, time, writer, ...evidence]]);
   if (proofs?.length !== 0)
     await insert('order_proofs', [[version, proofs && packProofs(proofs, next.proof!)]]);
   if (kind === 'snapshot' && version > 0)

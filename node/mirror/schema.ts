@@ -161,7 +161,7 @@ function upgrades({ dialect }: MirrorDatabase, prefix: string): Record<number, r
     [mirrorFormats.calls]: [
       // With the name `line`, a query that joins the changes with the messages would become ambiguous.
       `alter table ${prefix}_changes add column last_line integer not null default 0`,
-      `alter table ${prefix}_versions add column unchecked_scan bigint`,
+      `alter table ${prefix}_versions add column unchecked_scan integer not null default 0`,
       `alter table ${prefix}_messages add column id ${key}`,
       `alter table ${prefix}_messages add column sent_as text`,
       `create index ${prefix}_messages_call_id on ${prefix}_messages (id) where id is not null`,

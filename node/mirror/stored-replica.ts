@@ -21,7 +21,7 @@ import {
   type TextChange,
   type TrieFormatReplica,
 } from '../client/feed/format-replica.ts';
-import { type FeedSource, fetchTop, gapError, isGap } from '../client/feed/source.ts';
+import { type FeedSource, fetchTop, gapError } from '../client/feed/source.ts';
 import { wrongAnswer } from '../client/tables/read/read.ts';
 import type { VersionName } from '../client/tables/read/version.ts';
 import { driveTable, type TableBlobs, type TableSandbox } from '../program/local-table.ts';
@@ -42,22 +42,12 @@ const concurrentSectionCount = 3;
 /** A comparison reads a subtree with at most this many rows at once. */
 const fewRowCountMax = 16;
 
-/** Adds an earlier version to the tries, if the mirror's history has it. */
-type VersionRestorer = (version: number) => Promise<void>;
-
 export class StoredReplica implements TrieFormatReplica {
   readonly #tries: StoredTries;
   readonly #source: FeedSource;
   readonly #blobs: TableBlobs;
-  readonly #restore: VersionRestorer | undefined;
 
-  constructor(
-    tries: StoredTries,
-    source: FeedSource,
-    blobs: TableBlobs,
-    restore?: VersionRestorer,
-  ) {
-    this.#restore = restore;
+  constructor(tries: StoredTries, source: FeedSource, blobs: TableBlobs) {
     this.#tries = tries;
     this.#source = source;
     this.#blobs = blobs;
@@ -117,16 +107,8 @@ export class StoredReplica implements TrieFormatReplica {
     return chunks.save(trieOf(saved)!);
   }
 
-  /** A scan can be of a version that the node no longer has. */
   async read<T>(at: VersionName, work: TableWork<T>, sandbox: TableSandbox | null): Promise<T> {
-    const base = await this.#stored(at).catch(async (error: unknown) => {
-      if (isGap(error)) await this.#restore?.(at.version);
-      return this.#tries.find(at.root) ?? Promise.reject(error);
-    });
-    return this.#drive(base, work, sandbox);
-  }
-
-  #drive<T>(base: FoundTrie, work: TableWork<T>, sandbox: TableSandbox | null): Promise<T> {
+    const base = await this.#stored(at);
     const openTrie = async (_: unknown, kept?: TrieView): Promise<TrieView> =>
       kept ?? base.versions.laneView(base.version);
     return driveTable(work, {
@@ -137,17 +119,12 @@ export class StoredReplica implements TrieFormatReplica {
     });
   }
 
-  async run<T extends RunEnd>(
-    at: VersionName,
-    work: TableWork<T>,
-    sandbox: TableSandbox | null,
-  ): Promise<T> {
-    const base = await this.#stored(at);
-    const end = await this.#drive(base, work, sandbox);
+  async run<T extends RunEnd>(at: VersionName, work: TableWork<T>, box: TableSandbox | null) {
+    const end = await this.read(at, work, box);
     const made: RunEnd = end;
     if ('failure' in made) return end;
     const patch = patchOf(made);
-    if (patch !== null) await this.#applyPatch(base, made.root, patch);
+    if (patch !== null) await this.#applyPatch(await this.#stored(at), made.root, patch);
     return end;
   }
 

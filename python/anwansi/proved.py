@@ -109,17 +109,9 @@ class ProvedOutcome:
     """Set for a signed request, which can be refused although `cause` is None."""
 
     @property
-    def is_scheduled(self) -> bool:
-        """Whether the table's schedule has made this call. Any writer can imitate its message."""
-        return self.order.writer == SCHEDULE_WRITER
-
-    @property
     def scanned(self) -> dict[str, Any] | None:
-        """For the finish of a scan: its `id`, `version`, `timeMs`, and `totals` or `failure`.
-
-        None for any other call, including one that repeats a finish with stored totals.
-        """
-        if not self.is_scheduled or not isinstance(self.message, dict):
+        """The scan that this call finishes. None if its message only has the same field."""
+        if self.order.writer != SCHEDULE_WRITER or not isinstance(self.message, dict):
             return None
         return None if "scheduled" in self.message else self.message.get("scanned")
 

@@ -2,7 +2,6 @@
  * Prints the calls of a table as they become final. Validators discard logs and source lines, so each group
  * of transactions runs again here.
  */
-import { hex } from '../../../protocol/bytes.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
 import { groupLogCodec } from '../../../protocol/table/encoding/orders.ts';
@@ -14,7 +13,6 @@ import { type FeedSource, nodeSource } from '../../client/feed/source.ts';
 import { messagesOf, type WatchedMessage } from '../../client/feed/watch.ts';
 import { runGroupLocally } from '../../client/tables/local/local-group.ts';
 import type { TableSession } from '../../client/tables/session.ts';
-import { originText, scheduleOrigin } from '../../verifier/tables/schedule-origin.ts';
 import type { Context } from '../frame/command.ts';
 import { printEvent } from './print.ts';
 
@@ -35,22 +33,15 @@ type ShownCall = {
   readonly reason: string | null;
   readonly source: string | null;
   readonly log: readonly string[];
-  /** Set for a call that the schedule has made. */
-  readonly origin?: string;
 };
 
-function callOf(
-  writer: string,
-  sent: WatchedMessage<string>,
-  { source, log }: MessageNote,
-): ShownCall {
+function callOf(sent: WatchedMessage<string>, { source, log }: MessageNote): ShownCall {
   const { request, cause } = sent;
   const message = Object(JSON.parse(sent.message));
   const answer = Object(JSON.parse(sent.reply ?? 'null'));
   const reason = sent.refusal ?? request?.reason ?? null;
   const failure = (request?.status ?? cause) === 'refused' ? 'refused' : 'failed';
   const body: unknown = message.signed?.body;
-  const origin = scheduleOrigin(writer, sent.message);
   return {
     operation: sent.key ?? '',
     input: typeof body === 'string' ? body : JSON.stringify(message.input ?? null),
@@ -59,12 +50,10 @@ function callOf(
     reason: reason || cause,
     source: (reason !== null && source) || null,
     log,
-    ...(origin && { origin: originText(origin) }),
   };
 }
 
-function linesOf(call: ShownCall): string[] {
-  const { operation, input, reply, status, reason, source, log, origin } = call;
+function linesOf({ operation, input, reply, status, reason, source, log }: ShownCall): string[] {
   const end = {
     done: cutText(reply ?? '', shownLengthMax),
     repeated: 'a repeat, which changed nothing',
@@ -72,7 +61,7 @@ function linesOf(call: ShownCall): string[] {
     failed: `failed: ${reason}`,
   }[status];
   return [
-    `call ${operation} ${cutText(input, shownLengthMax)}${origin ? ` (${origin})` : ''} -> ${end}${source ? `, ${source}` : ''}`,
+    `call ${operation} ${cutText(input, shownLengthMax)} -> ${end}${source ? `, ${source}` : ''}`,
     ...log.map((line) => `  log ${line}`),
   ];
 }
@@ -81,12 +70,11 @@ async function callsIn(session: TableSession, input: Uint8Array): Promise<readon
   const log = groupLogCodec.decode(input);
   const { noted } = await runGroupLocally(session, log);
   return [...noted].flatMap(([place, { outcomes, notes }]) => {
-    const ran = log.orders[place]!;
     // A due order that has failed does not have the lines of its calls.
-    if (isDueOrder(ran) && !log.outcomes?.[place]?.length) return [];
+    if (isDueOrder(log.orders[place]!) && !log.outcomes?.[place]?.length) return [];
     const ends = new TextEncoder().encode(outcomes.map((line) => `${line}\n`).join(''));
-    const order = { lines: ran.lines, each: null, refusals: [], outcomes: ends };
-    return [...messagesOf(order)].map((sent, at) => callOf(hex(ran.writer), sent, notes[at]!));
+    const order = { lines: log.orders[place]!.lines, each: null, refusals: [], outcomes: ends };
+    return [...messagesOf(order)].map((sent, at) => callOf(sent, notes[at]!));
   });
 }
 
@@ -110,10 +98,9 @@ async function printRecord(
   }
   const isPlain = ({ reason, log }: ShownCall): number =>
     Number(reason === null && log.length === 0);
-  // A deployment has printed its plan already, and the schedule's own calls are not the author's.
-  const own = calls.filter(
-    (call) => !['$migrate', idleKey].includes(call.operation) || !isPlain(call),
-  );
+  // A deployment has printed its plan already, and an idle call does nothing.
+  const quiet = ['$migrate', idleKey];
+  const own = calls.filter((call) => !quiet.includes(call.operation) || !isPlain(call));
   const more = own.length - shownCountMax;
   const sorted = more > 0 ? own.toSorted((a, b) => isPlain(a) - isPlain(b)) : own;
   for (const call of sorted.slice(0, shownCountMax))

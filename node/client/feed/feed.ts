@@ -25,7 +25,7 @@ import {
   replayRecord,
 } from './replay.ts';
 import { type BuiltVersion, Replica, type TrieReplicaMaker } from './replica.ts';
-import { ScanChecker } from './scans.ts';
+import { ScanChecker, uncheckedText } from './scans.ts';
 import { type FeedHead, type FeedRecord, type FeedSource, gapError, isGap } from './source.ts';
 import { type FeedPosition, type ProvedPosition, positionOf } from './start.ts';
 
@@ -97,7 +97,7 @@ export async function* followFeed(
           gapCount = 0;
           position = { version: step.version, root: step.root, next: step.next };
           if (step.kind === 'failed') continue;
-          if (step.uncheckedScan !== undefined) session.advise?.(uncheckedText(step));
+          if (step.uncheckedScan) session.advise?.(`version ${step.version} ${uncheckedText}`);
           yield { ...step, separator };
           await replica.keepOnly(position);
         }
@@ -122,10 +122,6 @@ export async function* followFeed(
   } finally {
     await programs.close();
   }
-}
-
-function uncheckedText({ version, uncheckedScan }: FeedVersion): string {
-  return `the totals of the scan that version ${version} finishes are not checked, because the node no longer has version ${uncheckedScan}; they rest on the validators alone`;
 }
 
 function isBehind({ version, next }: FeedPosition, { head }: FeedHead): boolean {

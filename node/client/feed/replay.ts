@@ -8,9 +8,9 @@ import {
   type GroupLog,
   groupLogCodec,
   orderBytesMax,
-  scheduleTermsOf,
 } from '../../../protocol/table/encoding/orders.ts';
 import { unlessFailed } from '../../../protocol/table/host.ts';
+import { startedScan } from '../../../protocol/table/schedule/schedule.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TableHostError, type TableSandbox } from '../../program/local-table.ts';
 import { TableError } from '../../verifier/tables/error.ts';
@@ -20,7 +20,7 @@ import type { TextChange } from './format-replica.ts';
 import { type CallChanges, runGroupWithChanges } from './group-changes.ts';
 import type { Replica } from './replica.ts';
 import type { ScanChecker, ScanRunner } from './scans.ts';
-import { type FeedSource, isGap } from './source.ts';
+import type { FeedSource } from './source.ts';
 
 /** `lines` are its messages, or null for an edit. */
 export type TextOrder = {
@@ -44,8 +44,8 @@ export type ReplayedVersion = {
   readonly kind: 'orders' | 'batch' | 'edit' | 'conversion';
   readonly orders: readonly TextOrder[];
   readonly changes: Iterable<TextChange>;
-  /** Set if it finishes a scan that could not be repeated, because its rows are gone: the scanned version. */
-  readonly uncheckedScan?: number;
+  /** Set if it finishes a scan that could not be repeated, because the scanned version is gone. */
+  readonly uncheckedScan?: true;
 };
 
 export type ReplayDeps = {
@@ -95,7 +95,7 @@ type RecordRun = ReplayDeps & {
 /** Null if the result is not that of the record. */
 async function replay(run: RecordRun): Promise<ReplayedVersion | null> {
   const { replica, record, root, input } = run;
-  if (isGroup(record)) return replayGroup(run, groupLogCodec.decode(input));
+  if (isGroup(record)) return replayOrders(run, groupLogCodec.decode(input));
   if (isConversion(record)) {
     const hasSameRows = sameBytes(await replica.convert(record), root);
     return hasSameRows ? { kind: 'conversion', orders: [orderOf(record)], changes: [] } : null;
@@ -110,25 +110,12 @@ function refusalsAt({ blobs }: Replica, cid: Uint8Array | null): readonly TableR
   return cid === null ? [] : refusalsIn(blobs.get(cid)!);
 }
 
-function scanRunner({ replica, sandbox }: RecordRun): ScanRunner {
-  return (at, work) => replica.read(at, work, sandbox);
-}
-
-/** Rows that nobody keeps must not stop a feed for good. */
-async function replayGroup(run: RecordRun, log: GroupLog): Promise<ReplayedVersion | null> {
-  let unchecked = {};
-  try {
-    await run.scans?.finish(run.record, log.terms, scanRunner(run));
-  } catch (error) {
-    if (!isGap(error)) throw error;
-    unchecked = { uncheckedScan: scheduleTermsOf(log.terms)!.scanned!.version };
-  }
-  const made = await replayOrders(run, log);
-  return made && { ...made, ...unchecked };
-}
-
-async function replayOrders(run: RecordRun, log: GroupLog): Promise<ReplayedVersion | null> {
-  const { replica, record, root, sandbox, scans } = run;
+async function replayOrders(
+  { replica, record, root, sandbox, scans }: RecordRun,
+  log: GroupLog,
+): Promise<ReplayedVersion | null> {
+  const read: ScanRunner = (at, work) => replica.read(at, work, sandbox);
+  const unchecked = (await scans?.finish(record, log.terms, read)) === 'gone';
   const result = await replica.run(record, unlessFailed(runGroupWithChanges(log)), sandbox);
   if ('failure' in result || !sameBytes(result.root, root)) return null;
   if (!hasLoggedOutcomes(result, log, record.batch?.cid ?? result.log.cid)) return null;
@@ -153,8 +140,10 @@ async function replayOrders(run: RecordRun, log: GroupLog): Promise<ReplayedVers
       callChanges: result.callChanges[place]!,
     };
   });
-  await scans?.start(record, log.terms, result, scanRunner(run));
-  return { kind: 'orders', orders, changes: result.changes };
+  const started = startedScan(log.terms, result);
+  if (started !== null) await scans?.start(record, started, read);
+  const made = { kind: 'orders', orders, changes: result.changes } as const;
+  return unchecked ? { ...made, uncheckedScan: true } : made;
 }
 
 async function replayBatch({

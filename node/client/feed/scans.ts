@@ -6,34 +6,33 @@
 import { hex, sameBytes } from '../../../protocol/bytes.ts';
 import { codec } from '../../../protocol/codec/codec.ts';
 import type { TransitionRecord } from '../../../protocol/ledger/tables/store.ts';
-import {
-  type GroupResult,
-  type GroupTerms,
-  scheduleTermsOf,
-} from '../../../protocol/table/encoding/orders.ts';
+import { type GroupTerms, scheduleTermsOf } from '../../../protocol/table/encoding/orders.ts';
 import {
   type ScanInput,
+  type ScheduleTerms,
   scanInputShape,
   schedulePrefixes,
 } from '../../../protocol/table/encoding/schedule.ts';
 import type { TableWork } from '../../../protocol/table/host.ts';
 import { runScan } from '../../../protocol/table/schedule/scan.ts';
-import { digestOfRow, firstRowOf, startedScan } from '../../../protocol/table/schedule/schedule.ts';
-import { unavailableCause } from '../../../protocol/table/schedule/totals.ts';
+import { digestOfRow, firstRowOf } from '../../../protocol/table/schedule/schedule.ts';
 import { TrieOverlay } from '../../../protocol/table/trie/overlay.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { VersionName } from '../tables/read/version.ts';
-import { type FeedSource, gapError, isGap } from './source.ts';
+import { type FeedSource, isGap } from './source.ts';
 import { recordsAround } from './start.ts';
 
 /** Runs work on a version, with the program of the group at hand. */
 export type ScanRunner = <T>(at: VersionName, work: TableWork<T>) => Promise<T>;
+/** A scan is `gone` if the node lacks the rows or the record of its version. */
+type ScanCheck = 'none' | 'repeated' | 'gone';
+type EndedScan = NonNullable<ScheduleTerms['scanned']>;
 
+export const uncheckedText =
+  'finishes a scan whose totals are not checked, because the node no longer has the scanned version';
 const inputCodec = codec('scan input', 1_024, scanInputShape);
 /** The ledger's result for a scan whose job has failed. Its reason is a code. */
-const unavailableResult = new RegExp(
-  String.raw`^\{"failure":\{"cause":"${unavailableCause}","reason":"\w*"\}\}$`,
-);
+const unavailableResult = /^\{"failure":\{"cause":"unavailable","reason":"\w*"\}\}$/;
 
 function nameOfScan(version: number, input: ScanInput, { program }: TransitionRecord): string {
   return `${version} ${hex(inputCodec.encode(input))} ${hex(program!)}`;
@@ -47,6 +46,18 @@ function* repeatScan(input: ScanInput): TableWork<string | null> {
   return isRequested ? yield* runScan(input) : null;
 }
 
+/** Compares a scan's input with the record that made its version. @see spec/protocol/schedule.md SC14 */
+function isMadeBy(
+  start: TransitionRecord,
+  { version, input }: EndedScan,
+  terms: GroupTerms,
+): boolean {
+  if (start.outcome.kind !== 'done' || terms.allows !== 'transactions') return false;
+  const isOfTable = sameBytes(terms.table, input.table) && terms.createdMs === input.createdMs;
+  const isOfVersion = start.version + 1 === version && sameBytes(start.outcome.root, input.root);
+  return isOfTable && isOfVersion && start.timeMs === input.timeMs && input.rules <= terms.rules!;
+}
+
 /** Checks the scans of one table. */
 export class ScanChecker {
   readonly #source: Pick<FeedSource, 'record'>;
@@ -57,71 +68,45 @@ export class ScanChecker {
     this.#source = source;
   }
 
-  /** Runs the scan that a group has started, if any. By its finish, nobody may have these rows any more. */
-  async start(
-    group: TransitionRecord,
-    terms: GroupTerms,
-    made: GroupResult,
+  /** Returns false if the rows are gone. */
+  async #repeat(
+    name: string,
+    version: number,
+    input: ScanInput,
     run: ScanRunner,
-  ): Promise<void> {
-    const input = startedScan(terms, made);
-    if (input === null) return;
-    const version = group.version + 1;
-    try {
-      const result = await run({ version, root: input.root }, runScan(input));
-      this.#last = { name: nameOfScan(version, input, group), result };
-    } catch (error) {
-      // The finish tries again.
-      if (!isGap(error)) throw error;
-    }
+  ): Promise<boolean> {
+    const repeated = run({ version, root: input.root }, repeatScan(input));
+    const result = await repeated.catch((error) => (isGap(error) ? false : Promise.reject(error)));
+    if (result !== false) this.#last = { name, result };
+    return result !== false;
   }
 
-  /**
-   * Checks the scan that a group finishes, if any. Returns whether it has run that scan.
-   * @throws TableError AUDIT_REEXECUTION, TABLE_FEED_GAP
-   */
-  async finish(group: TransitionRecord, terms: GroupTerms, run: ScanRunner): Promise<boolean> {
+  /** Runs the scan that a group has started. By its finish, nobody may have these rows any more. */
+  async start(group: TransitionRecord, input: ScanInput, run: ScanRunner): Promise<void> {
+    const version = group.version + 1;
+    await this.#repeat(nameOfScan(version, input, group), version, input, run);
+  }
+
+  /** Checks the scan that a group finishes, if any. @throws TableError AUDIT_REEXECUTION */
+  async finish(group: TransitionRecord, terms: GroupTerms, run: ScanRunner): Promise<ScanCheck> {
     const scanned = scheduleTermsOf(terms)?.scanned;
-    if (!scanned) return false;
+    if (!scanned) return 'none';
     const { input, version, result } = scanned;
-    const wrong = (what: string): TableError =>
-      new TableError(
-        'AUDIT_REEXECUTION',
-        `transition ${group.number} finishes a scan of version ${version}, but ${what}`,
-      );
+    const subject = `transition ${group.number} finishes a scan of version ${version}`;
+    const wrong = (why: string) => new TableError('AUDIT_REEXECUTION', `${subject}, but ${why}`);
     const name = nameOfScan(version, input, group);
     const isKnown = this.#last?.name === name;
-    if (!isKnown && !(await this.#isOfVersion(input, version, group, terms)))
-      throw wrong("the scan's input is not that of this version");
-    if (unavailableResult.test(result)) return false;
-    if (!isKnown)
-      this.#last = { name, result: await run({ version, root: input.root }, repeatScan(input)) };
-    if (this.#last!.result === null) throw wrong('that version has another request');
+    if (!isKnown) {
+      const isAfter = (record: TransitionRecord): boolean => record.version >= version;
+      const { before, next } = await recordsAround(this.#source, group.number, isAfter);
+      if (before === null && next > 0) return 'gone';
+      const hasProgram = before?.record.program && sameBytes(before.record.program, group.program!);
+      if (!hasProgram || !isMadeBy(before!.record, scanned, terms))
+        throw wrong("the scan's input is not that of this version");
+    }
+    if (unavailableResult.test(result)) return 'none';
+    if (!isKnown && !(await this.#repeat(name, version, input, run))) return 'gone';
     if (this.#last!.result !== result) throw wrong('running the scan again gives another result');
-    return true;
-  }
-
-  /** Compares an input with the record that made its version. @see spec/protocol/schedule.md SC14 */
-  async #isOfVersion(
-    input: ScanInput,
-    version: number,
-    group: TransitionRecord,
-    terms: GroupTerms,
-  ): Promise<boolean> {
-    const isAfter = (record: TransitionRecord): boolean => record.version >= version;
-    const { before, next } = await recordsAround(this.#source, group.number, isAfter);
-    if (before === null && next > 0) throw gapError(`the record that made version ${version}`);
-    const start = before?.record;
-    if (start?.outcome.kind !== 'done' || terms.allows !== 'transactions') return false;
-    return (
-      start.version + 1 === version &&
-      sameBytes(start.outcome.root, input.root) &&
-      start.program !== null &&
-      sameBytes(start.program, group.program!) &&
-      start.timeMs === input.timeMs &&
-      sameBytes(terms.table, input.table) &&
-      terms.createdMs === input.createdMs &&
-      input.rules <= (terms.rules ?? 0)
-    );
+    return 'repeated';
   }
 }

@@ -216,7 +216,7 @@ export async function* watchTable(
       kind,
       timeMs,
       root: cidView(root),
-      ...(uncheckedScan !== undefined && { uncheckedScan }),
+      ...(uncheckedScan && { uncheckedScan }),
       orders: orders.map((order) => {
         const { place, writer, tag, entry, failure } = order;
         const messages = lazily(() => messagesOf(order), parsedMessage);

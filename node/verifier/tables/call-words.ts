@@ -8,7 +8,6 @@ import { unlessThrown } from '../../../protocol/errors.ts';
 import { parseJson } from '../../../protocol/json.ts';
 import { readSignedReply } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { InvalidRow, parseJsonText, valueText } from '../../../protocol/table/row.ts';
-
 import type { ScheduleOrigin } from './schedule-origin.ts';
 
 /** `input`, `result` and `signed` are JSON. */
@@ -38,16 +37,13 @@ const has = (value: CallFields, ...names: string[]): boolean =>
   namesOf(value) === JSON.stringify(names.sort());
 const textOf = (value: unknown): string | null => (value === undefined ? null : valueText(value));
 
-/** `left` and `isSigned` only limit the calls that can follow. A repetition is shown whole, with its stored totals. */
+/** The origin stands for two of these fields, and two only limit the calls that follow. A repetition stays whole. */
 function withoutOrigin(sent: unknown, { kind }: ScheduleOrigin): unknown {
   const { scheduled: _id, scanned: _scan, left: _left, isSigned: _is, ...rest } = Object(sent);
   return kind === 'repetition' ? sent : rest;
 }
 
-/**
- * Returns null for any other form. Show the key, the message and the reply then.
- * @param origin - For a call of the schedule. The terms then leave out the fields that it stands for.
- */
+/** Returns null for any other form. Show the key, the message and the reply then. */
 export function callWords(
   { key, message, reply }: TextCall,
   origin: ScheduleOrigin | null = null,

@@ -253,20 +253,18 @@ function callTexts({ operation, input, id, createdMs, signed }: CallWords): Repo
 }
 
 function originFacts(origin: ScheduleOrigin): readonly Fact[] {
-  const facts = factsOf({
-    origin: `${originText(origin)}, with the id ${JSON.stringify(origin.id)}`,
-  });
-  if (origin.kind !== 'finish') return facts;
-  const { timeMs, totals, failure } = origin;
-  const lines = Object.entries(totals ?? {}).flatMap(([kind, named]) =>
-    Object.entries(named ?? {}).map(([name, total]) =>
-      oneLine(`${kind} ${JSON.stringify(name)}: ${total}`),
-    ),
+  const { kind, id, timeMs, totals, failure } = origin;
+  const text = `${originText(origin)}, with the id ${JSON.stringify(id)}`;
+  if (kind !== 'finish') return factsOf({ origin: text });
+  const facts = factsOf({ origin: text, scanned: `the rows as of ${dateText(timeMs!)}` });
+  if (failure) return [...facts, ...factsOf({ 'scan failed': JSON.stringify(failure) })];
+  const lines = Object.entries(totals ?? {}).flatMap(([by, all]) =>
+    Object.entries(all ?? {}).map(([name, total]) => `${by} ${JSON.stringify(name)}: ${total}`),
   );
-  const end = failure
-    ? factsOf({ totals: `none: the scan failed with ${JSON.stringify(failure)}` })
-    : [{ name: 'totals', text: counted(lines.length, 'total'), lines }];
-  return [...facts, ...factsOf({ scanned: `the rows as of ${dateText(timeMs)}` }), ...end];
+  return [
+    ...facts,
+    { name: 'totals', text: `${lines.length}`, lines: lines.map((one) => oneLine(one)) },
+  ];
 }
 
 const repetitionWarning =
@@ -280,9 +278,7 @@ export function messageOutcome(proved: ProvedAs<'outcome'>): ProvedOutcome {
   return {
     ...end,
     ...(origin && { summary: `This message is ${originText(origin)}. ${end.summary}` }),
-    ...(origin?.kind === 'repetition' && {
-      warnings: [repetitionWarning, ...(end.warnings ?? [])],
-    }),
+    ...(origin?.kind === 'repetition' && { warnings: [repetitionWarning] }),
     title: `${title} in version ${record.version + 1}`,
     facts: [
       ...factsOf({

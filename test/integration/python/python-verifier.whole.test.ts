@@ -141,14 +141,14 @@ describe.skipIf(pythonPath === undefined)('the Python verifier', () => {
     expect(await compare(lines)).toEqual([0, 0, 0, 0]);
     const script = `import anwansi, json, sys
 calls = [anwansi.verify(file, "dev").proved for file in sys.argv[1:]]
-print(json.dumps([[call.is_scheduled, call.scanned] for call in calls]))`;
+print(json.dumps([call.scanned for call in calls]))`;
     const words = ['-B', '-c', script, ...lines.map(([, file]) => file!)];
     const output = execFileSync(pythonPath!, words, { cwd: join(packageRoot, 'python') });
     expect(JSON.parse(output.toString())).toEqual([
-      [true, expect.objectContaining({ ...JSON.parse(scanned.result), version: scanned.version })],
-      [true, null],
-      [true, null],
-      [false, null],
+      expect.objectContaining({ ...JSON.parse(scanned.result), version: scanned.version }),
+      null,
+      null,
+      null,
     ]);
   });
 

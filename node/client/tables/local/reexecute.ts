@@ -29,7 +29,7 @@ import {
   TableHostError,
 } from '../../../program/local-table.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import { ScanChecker, type ScanRunner } from '../../feed/scans.ts';
+import { ScanChecker, type ScanRunner, uncheckedText } from '../../feed/scans.ts';
 import type { FeedRecord } from '../../feed/source.ts';
 import { ApiError } from '../../http/error.ts';
 import type { Client } from '../../http/http.ts';
@@ -74,8 +74,9 @@ export async function reexecuteTransition(
     const copies = [...(rerun.copies ?? []), input];
     const start = { ...record, table, batch: null };
     const { end } = await runOnVersion(rerunRecord(run, input), start, { ...rerun, copies });
-    const hasScan = end.value !== null && needsLog(run) && (await rerunScan(run, input, rerun));
-    return hasScan ? holds(`${end.because}, and so was the scan that it finishes`, true) : end;
+    const scan = end.value && needsLog(run) ? await rerunScan(run, input, rerun) : 'none';
+    if (scan === 'gone') return cannotTell('TABLE_NOT_RUN', `the group ${uncheckedText}`);
+    return scan === 'none' ? end : holds(`${end.because}, and so was its scan`, true);
   } catch (error) {
     if (error instanceof TableError && error.code === 'AUDIT_REEXECUTION')
       return fails(error.code, error.message);
@@ -88,24 +89,20 @@ export async function reexecuteTransition(
   }
 }
 
-/** Returns whether it has run a scan. @param input - The log of a group. */
-async function rerunScan(
-  { table, record }: RecordedRun,
-  input: Uint8Array,
-  rerun: TransitionRerun,
-): Promise<boolean> {
+function rerunScan({ table, record }: RecordedRun, log: Uint8Array, rerun: TransitionRerun) {
   const { node, signal, trust = null } = rerun;
   const ask = tableEndpoints(node, { signal });
   const recordAt = async (number: number): Promise<FeedRecord | null> => {
     const proof = await ask.receipt(table, number).catch(nullIfUnavailable);
     const proved = proof && auditTableProof(proof, trust, { nowMs: Date.now() }).proved;
-    if (proved?.kind !== 'transition' || proved.order || !sameBytes(proved.table, table))
-      return null;
-    return proved.record.number === number ? { record: proved.record, proof: proof! } : null;
+    const isOwn = proved?.kind === 'transition' && !proved.order && sameBytes(proved.table, table);
+    return isOwn && proved.record.number === number
+      ? { record: proved.record, proof: proof! }
+      : null;
   };
   const run: ScanRunner = async (at, work) =>
     (await runOnVersion(work, { ...at, table, batch: null, program: record.program }, rerun)).end;
-  const { terms } = groupLogCodec.decode(input);
+  const { terms } = groupLogCodec.decode(log);
   return new ScanChecker({ record: recordAt }).finish(record, terms, run);
 }
 

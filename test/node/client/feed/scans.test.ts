@@ -9,6 +9,7 @@ import { isSchedule } from '../../../../node/verifier/tables/schedule-origin.ts'
 import type { TransitionRecord } from '../../../../protocol/ledger/tables/store.ts';
 import type { TransactionTerms } from '../../../../protocol/table/encoding/orders.ts';
 import type { ScanInput } from '../../../../protocol/table/encoding/schedule.ts';
+import { failedScanResult, unavailableCause } from '../../../../protocol/table/schedule/totals.ts';
 import { rounds } from '../../../support/effort.ts';
 import { all } from '../../../support/nodes/client-answers.ts';
 import { contentOfHost, sessionOfHost } from '../../../support/tables/feed-scene.ts';
@@ -38,7 +39,11 @@ async function follow(scene: Scene, { version, root, number }: TransitionRecord,
   const built = hasRows ? undefined : ({ format: 2, trie: world.host.tries.get(root)! } as const);
   const after = { version, root, next: number, built };
   const versions = await all(followFeed(session, table, source, { after, once: true }));
-  return { versions, advice, unchecked: versions.flatMap((one) => one.uncheckedScan ?? []) };
+  return {
+    versions,
+    advice,
+    unchecked: versions.filter((one) => one.uncheckedScan).map((one) => one.version),
+  };
 }
 
 const forgeries = [
@@ -75,7 +80,7 @@ const { world, table, finish, scanned } = scene;
 test('a feed that cannot get the scanned rows goes on, and says so', async () => {
   const { versions, advice, unchecked } = await follow(scene, finish.record, false);
   expect(versions.at(-1)!.version).toBe(world.head(table).version);
-  expect([versions[0]!.uncheckedScan, unchecked.length]).toEqual([scanned.version, 1]);
+  expect(unchecked).toEqual([finish.record.version + 1]);
   expect(advice).toEqual([expect.stringContaining('are not checked')]);
 });
 
@@ -104,15 +109,15 @@ describe('the scan in the terms of a group', () => {
   };
   const withInput = (changes: Partial<ScanInput>) => ({ input: { ...scanned.input, ...changes } });
   const other = new Uint8Array(32);
-  const unavailable = '{"failure":{"cause":"unavailable","reason":"JOB_OUT_OF_TIME"}';
+  const unavailable = failedScanResult({ cause: unavailableCause, reason: 'JOB_OUT_OF_TIME' });
 
   test('is run if it is true, and taken from the ledger if it was unavailable', async () => {
-    expect([await check({}), await check({ result: `${unavailable}}` })]).toEqual([true, false]);
+    expect([await check({}), await check({ result: unavailable })]).toEqual(['repeated', 'none']);
   });
 
   test('is not accepted without the record of its version', async () => {
     const source = { record: async () => null };
-    await expect(check({}, source)).rejects.toMatchObject({ code: 'TABLE_FEED_GAP' });
+    expect(await check({}, source)).toBe('gone');
   });
 
   test.each([
@@ -126,7 +131,10 @@ describe('the scan in the terms of a group', () => {
     ['another time', withInput({ timeMs: scanned.input.timeMs + 1 })],
     ['another time of creation', withInput({ createdMs: 1 })],
     ['later rules', withInput({ rules: 9 })],
-    ['totals beside the cause `unavailable`', { result: `${unavailable},"totals":{}}` }],
+    [
+      'totals beside the cause `unavailable`',
+      { result: `${unavailable.slice(0, -1)},"totals":{}}` },
+    ],
   ])('is refuted with %s', async (_, changes) => {
     await expect(check(changes)).rejects.toMatchObject(refuted);
   });
