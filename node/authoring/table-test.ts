@@ -139,13 +139,14 @@ async function runTransaction(
 ): Promise<BatchEnd> {
   const { request } = batch;
   const text = await orderLine(batch);
-  const { failure, orderFuel, ran, ...group } = await runLoneTransaction(host, root, text, batch);
+  const { failure, orderFuel, calls, ...group } = await runLoneTransaction(host, root, text, batch);
   const key = textAt(text);
   const end = { root: group.root, refusals: [], messages: 0 };
   if (failure !== null) return { ...end, failure: { ...failure, key } };
-  const { outcome } = ran!;
+  const { line: _, ...ran } = calls[0]!;
+  const { outcome } = ran;
   const handled = request && outcome.cause === null ? handledRequestOf(outcome.reply) : null;
-  return { ...end, failure, transaction: { ...ran!, ...handled, key, orderFuel } };
+  return { ...end, failure, transaction: { ...ran, ...handled, key, orderFuel } };
 }
 
 /**

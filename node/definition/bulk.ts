@@ -85,7 +85,7 @@ export function checkAllowed({ allow }: TableOperation, caller: object, refuse: 
 }
 
 /** The rows of a call share the settings and the input, so a change would depend on how the batch is split. */
-function frozen<T>(value: T): T {
+export function frozen<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
   for (const part of Object.values(Object.freeze(value))) frozen(part);
   return value;

@@ -4,6 +4,7 @@
  *
  * - `program.ts` turns a definition into `transact`, and `bulk.ts` into `step`.
  * - `rows.ts` is the `db` of an operation. `indexes.ts`, `counters.ts`, `events.ts` and `ids.ts` keep the other rows.
+ * - `extension.ts` adds `each`, the schedule (`schedule.ts`) and scans (`scans.ts`) to a program that uses them.
  * - `stored.ts` takes rows through their schemas, and `inputs.ts` inputs and events. `patterns.ts` lets compiled
  *   code stand in for simple schemas.
  * - `migrations.ts` and `moves.ts` let reads show old rows in their new form. For a deployment, `inspect.ts` says
@@ -26,14 +27,18 @@ import type {
   CollectionsOf,
   DataDeclaration,
   DefinitionOptions,
+  FailedScan,
+  FinishedScan,
   IdOf,
   IdPartType,
   IdWithParts,
   IndexFunctions,
+  MapContext,
   OperationKind,
   OperationOptions,
   QueryContext,
   RowRemoval,
+  ScanSelection,
   SchemaInput,
   SchemaOutput,
   SignedContext,
@@ -46,19 +51,55 @@ import type {
 
 type OptionalSchema = StandardSchema | undefined;
 
-type OptionsArgument<Kind, Input> = Kind extends 'query' ? [] : [options?: OperationOptions<Input>];
+type OptionsArgument<Kind, Input, Only> = Kind extends 'query'
+  ? []
+  : [
+      options?: OperationOptions<Input> & {
+        readonly scheduledOnly?: Kind extends 'signed' ? never : Only;
+      },
+    ];
+type ClosedIf<Only> = { readonly scheduledOnly: NoInfer<Only> };
 
 type CallBuilder<Kind, Context> = {
-  <Reply>(
+  <Reply, Only extends boolean = false>(
     run: (context: Context) => Reply,
-    ...options: OptionsArgument<Kind, undefined>
-  ): TableOperation<Kind, undefined, NoInfer<Reply>>;
-  <S extends StandardSchema, Reply>(
+    ...options: OptionsArgument<Kind, undefined, Only>
+  ): TableOperation<Kind, undefined, NoInfer<Reply>> & ClosedIf<Only>;
+  <S extends StandardSchema, Reply, Only extends boolean = false>(
     input: S,
     run: (context: Context, input: SchemaOutput<S>) => Reply,
-    ...options: OptionsArgument<Kind, NoInfer<SchemaInput<S>>>
-  ): TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>>;
+    ...options: OptionsArgument<Kind, NoInfer<SchemaInput<S>>, Only>
+  ): TableOperation<Kind, NoInfer<SchemaInput<S>>, NoInfer<Reply>> & ClosedIf<Only>;
 };
+
+type ScanBuilder<T extends WithData> = <
+  Name extends keyof CollectionsOf<T>,
+  Reply,
+  S extends OptionalSchema = undefined,
+  Handled = never,
+  Allowed extends boolean = never,
+>(
+  input: S,
+  declared: {
+    readonly over: (input: SchemaOutput<S>) => { readonly rows: Name } & ScanSelection<T>;
+    readonly map: (context: MapContext<T, CollectionsOf<T>[Name]>, input: SchemaOutput<S>) => void;
+    readonly finish: (
+      context: TransactionContext<T>,
+      result: FinishedScan,
+      input: SchemaOutput<S>,
+    ) => Reply;
+    readonly onFailure?: (
+      context: TransactionContext<T>,
+      failure: FailedScan,
+      input: SchemaOutput<S>,
+    ) => Handled;
+    readonly allow?: (
+      caller: QueryContext<T> & Pick<TransactionContext<T>, 'writer' | 'isOwner'>,
+      input: SchemaOutput<S>,
+    ) => Allowed;
+  },
+) => TableOperation<'scan', NoInfer<SchemaInput<S>>, NoInfer<Reply | Handled>> &
+  ClosedIf<[Allowed] extends [never] ? true : false>;
 
 /** What `defineData` returns: functions that declare operations on that data. */
 export type OperationBuilders<T extends WithData> = {
@@ -69,6 +110,8 @@ export type OperationBuilders<T extends WithData> = {
   readonly signed: CallBuilder<'signed', SignedContext<T>>;
   /** Runs on the caller's computer, on proved rows. */
   readonly query: CallBuilder<'query', QueryContext<T>>;
+  /** Maps many rows of one version to totals, split among validators. Its input can be `undefined`. */
+  readonly scan: ScanBuilder<T>;
   /** Changes every row of a collection, split among validators. */
   readonly bulk: <
     Name extends keyof CollectionsOf<T>,
@@ -183,10 +226,18 @@ function callOf(kind: OperationKind, ...given: unknown[]): TableOperation {
     `data.${kind} takes an optional schema, and then a function`,
   );
   for (const input of given) checkSchema('an input', input);
-  checkFields(`data.${kind}`, options, ['hint']);
+  checkFields(`data.${kind}`, options, kind === 'signed' ? ['hint'] : ['hint', 'scheduledOnly']);
   const { hint } = options;
   demand(hint === undefined || typeof hint === 'function', 'a hint is a function of the input');
   return { kind, input: given[0], run, ...options } as TableOperation;
+}
+
+function scanOf(input: unknown, declared: Record<string, unknown>): TableOperation {
+  if (input !== undefined) checkSchema('the first argument of data.scan', input);
+  checkFields('data.scan', declared, ['over', 'map', 'finish', 'onFailure', 'allow']);
+  for (const name of ['over', 'map', 'finish', ...Object.keys(declared)])
+    demand(typeof declared[name] === 'function', `data.scan needs the function ${name}`);
+  return { kind: 'scan', input, ...declared, scheduledOnly: !declared.allow } as TableOperation;
 }
 
 function splitOperationOf(
@@ -238,6 +289,7 @@ export function defineData<const Data extends DataDeclaration>(
     transaction: callOf.bind(null, 'transaction'),
     signed: callOf.bind(null, 'signed'),
     query: callOf.bind(null, 'query'),
+    scan: taking(2, 'data.scan', scanOf),
     bulk: taking(1, 'data.bulk', splitOperationOf.bind(null, data, 'bulk')),
     import: taking(1, 'data.import', splitOperationOf.bind(null, data, 'import')),
   } as OperationBuilders<WithData<Data>>;

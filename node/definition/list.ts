@@ -19,6 +19,7 @@ import type {
   AnyPrefixOptions,
   CollectionDeclaration,
   IndexFunctions,
+  IndexGroup,
   IndexPage,
   RowId,
 } from './types.ts';
@@ -47,7 +48,12 @@ export type ListedCollection = Pick<CollectionDeclaration, 'indexes' | 'idParts'
   readonly compare: KeyOrder;
   /** Turns a stored row into the value of a page. */
   readonly read: (key: string, stored: unknown) => unknown;
+  /** Gets one for each row of the page. */
+  readonly places?: ListedPlace[] | undefined;
 };
+
+/** The key of a row, and the cursor that continues its list after it. */
+export type ListedPlace = { readonly key: string; readonly cursor: string };
 
 type IndexEntry = { readonly position: string; readonly id: string };
 /** Positions from `start` on, except `after`, and below `end`. */
@@ -59,7 +65,13 @@ type PositionBounds = {
 /** `sample` is any entry that was read, even outside the bounds. */
 type FoundEntries = { readonly entries: IndexEntry[]; readonly sample: IndexEntry | undefined };
 
-function boundsOf(
+/** The partitions of a list. `group` is undefined for an index without groups. */
+export function indexPrefixes(name: string, index: string, group?: IndexGroup): string[] {
+  const groups = group === undefined ? [...shardNames] : [group];
+  return groups.map((one) => groupPrefix(name + '.' + index, one)).filter(isStorable);
+}
+
+export function boundsOf(
   { min, max }: AnyListOptions,
   after: string | null,
   compare: KeyOrder,
@@ -214,6 +226,9 @@ function* listByPrefix(
       refuse('invalid-row', `${key} has no id of ${name}`),
     value: listed.read(key, value),
   }));
+  listed.places?.push(
+    ...found.slice(0, limit).map(({ key }) => ({ key, cursor: key.slice(prefix.length) + mark })),
+  );
   const next = found.length > limit ? found[limit - 1]!.key.slice(prefix.length) + mark : null;
   return { rows, next };
 }
@@ -242,8 +257,7 @@ function* listByIndex(
   const { min, max } = options;
   const { limit, cursor } = pageBoundsOf(options);
   demand(!group || options.group !== undefined, `a list of ${index} needs a group`);
-  const groups = group ? [options.group!] : [...shardNames];
-  const prefixes = groups.map((one) => groupPrefix(name + '.' + index, one)).filter(isStorable);
+  const prefixes = indexPrefixes(name, index, options.group);
   const mark = (): string => markOf(listed.table, prefixes[0] ?? '');
   const incomplete = (): never => refuse('index-incomplete', `reindex ${name} to read ${index}`);
 
@@ -276,6 +290,10 @@ function* listByIndex(
     id: idOf(id),
     value: listed.read(keys[at]!, values[at]),
   }));
+  const end = listed.places && mark();
+  listed.places?.push(
+    ...page.map(({ position }, at) => ({ key: keys[at]!, cursor: position + end })),
+  );
   if (!hasMore) return { rows, next: null };
   const { position } = page[limit - 1]!;
   return { rows, next: listed.marksCursors ? position + mark() : position };

@@ -1,6 +1,6 @@
 /** Turns a definition into the two entry points of a table's program. */
 import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
-import { demand, hasOnly, taking } from './checks.ts';
+import { DefinitionMistake, demand, hasOnly, taking } from './checks.ts';
 import { emitterOf } from './events.ts';
 import { idLifetimeMsDefault, runOnce } from './ids.ts';
 import { collectionRules } from './indexes.ts';
@@ -11,18 +11,17 @@ import { outlineOf } from './outline.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
 import { finishRepairs, repairRows } from './repair.ts';
 import { databasesOf } from './rows.ts';
-import type { PlainRows, RunningCall, RuntimeFunctions } from './runtime.ts';
+import type {
+  MessageHandler,
+  PlainContext,
+  PlainRows,
+  ProgramParts,
+  RunningCall,
+  RuntimeFunctions,
+} from './runtime.ts';
+import { nextOrigin, runScheduleKey, scheduleWriterHex } from './schedule-rows.ts';
 import type { OperationKind, TableDefinition, TableOperation } from './types.ts';
 
-/** The context that the runtime gives to `transact`. */
-type PlainContext = {
-  readonly key: string;
-  readonly table: string;
-  readonly from: { readonly writer: string };
-  readonly owners: readonly string[];
-  readonly timeMs: number;
-  readonly refuse: (reason: string) => never;
-};
 type PlainTransact = (message: unknown, rows: PlainRows, context: PlainContext) => unknown;
 
 export type PlainProgram = { readonly transact: PlainTransact; readonly step: PlainStep };
@@ -36,8 +35,6 @@ export type ProvidedFunctions = RuntimeFunctions & {
       options: object,
     ]
   ) => never;
-  /** The SHA-256 of a JSON text, in hexadecimal. */
-  readonly hashJson: (text: string) => string;
 };
 
 /** The reply to `prepare`: what the messages of a bulk operation or an import need. */
@@ -48,20 +45,20 @@ const digestLength = 32;
 
 const messageFields: Readonly<Record<OperationKind, readonly string[]>> = {
   transaction: ['input', 'id', 'createdMs'],
+  scan: ['input', 'id', 'createdMs'],
   signed: ['signed'],
   query: ['query'],
   bulk: ['prepare'],
   import: ['prepare'],
 };
 
-type MessageHandler = (message: Record<string, unknown>, context: PlainContext) => unknown;
-
-/** Returns the function that makes the handler of an operation. */
-function handlersFor(
+function partsFor(
   call: RunningCall,
-  { data, options: { ids = {}, passkeys } }: TableDefinition,
+  definition: TableDefinition,
   { runSigned, hashJson, trimStreams }: ProvidedFunctions,
-): (operation: TableOperation) => MessageHandler {
+): ProgramParts & { readonly deriveIdsFrom: (origin: unknown) => void } {
+  const { data } = definition;
+  const { ids = {}, passkeys } = definition.options;
   const { lifetimeMs = idLifetimeMsDefault } = ids;
   const { reading, writing: db } = databasesOf(call, data);
   const emit = emitterOf(call, data);
@@ -83,11 +80,12 @@ function handlersFor(
       derived.number === call.number,
       'newId needs a signed call, or a call with an id: pass { id, createdMs } after the input',
     );
+    derived.origin ??= nextOrigin(call);
     const text = JSON.stringify(['row id', derived.origin, derived.count++]);
     return hashJson(text).slice(0, digestLength);
   });
 
-  return (operation) => {
+  const handlerOf = (operation: TableOperation): MessageHandler => {
     const parse = parserOf(
       operation.input,
       'input',
@@ -153,8 +151,11 @@ function handlersFor(
           const settings = call.rows.get(settingsKey);
           return { reply: { collection: preparedCollection(prepare), settings } };
         };
+      case 'scan':
+        throw new DefinitionMistake('write data.scan with that name, so that the build finds it');
     }
   };
+  return { call, definition, reading, writing: db, refuse, handlerOf, deriveIdsFrom };
 }
 
 /** These set themselves up when they are called, because every call pays for the program's memory. */
@@ -162,8 +163,10 @@ function runBuiltIn(
   call: RunningCall,
   definition: TableDefinition,
   message: unknown,
-  { key, owners, from }: PlainContext,
+  context: PlainContext,
 ): unknown {
+  const { key, owners, from } = context;
+  if (key === '$schedule') return runScheduleKey(call, message, context);
   if (key === '$describe') return outlineOf(definition);
   if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
   const { begin, finish } = Object(message);
@@ -184,6 +187,7 @@ function runBuiltIn(
 export function programOfDefinition(
   definition: TableDefinition,
   provided: ProvidedFunctions,
+  extend?: (parts: ProgramParts) => ProgramParts['handlerOf'],
 ): PlainProgram {
   demand(definition?.operations !== undefined, 'expected the result of defineTable');
   let running: PlainContext;
@@ -201,12 +205,14 @@ export function programOfDefinition(
       Object.keys(data.rows).map((name) => [name, collectionRules(data, name, refuse, provided)]),
     ),
     runtime: provided,
+    written: null,
   };
-  const handlerOf = handlersFor(call, definition, provided);
+  const parts = partsFor(call, definition, provided);
+  const handlerOf = extend?.(parts) ?? parts.handlerOf;
   const operations = new Map(
     Object.entries(definition.operations).map(([name, operation]) => [
       name,
-      { kind: operation.kind, handle: handlerOf(operation) },
+      { kind: operation.kind, handle: handlerOf(operation), isOpen: !operation.scheduledOnly },
     ]),
   );
   const transact: PlainTransact = (message, rows, context) => {
@@ -219,8 +225,16 @@ export function programOfDefinition(
     const { key } = context;
     const operation = operations.get(key);
     if (operation === undefined) return { reply: runBuiltIn(call, definition, message, context) };
-    const { kind, handle } = operation;
-    if (hasOnly(message, messageFields[kind])) return handle(message, context);
+    const { kind, handle, isOpen } = operation;
+    if (isOpen && hasOnly(message, messageFields[kind])) return handle(message, context);
+    if (context.from.writer === scheduleWriterHex) {
+      const { scheduled, scanned } = Object(message);
+      if (kind !== 'scan' && (kind !== 'transaction' || scheduled === undefined || scanned))
+        refuse('unknown-operation', `${key} is now another kind of operation`);
+      parts.deriveIdsFrom(null);
+      return handle(Object(message), { ...context, owners: [] });
+    }
+    if (!isOpen) refuse('not-allowed', `only the schedule can call ${key}`);
     if (kind === 'signed') return refuse('invalid-request', `an end user must sign ${key}`);
     const fields = messageFields[kind].join(', ');
     return refuse('invalid-input', `the message of the ${kind} ${key} must be { ${fields} }`);

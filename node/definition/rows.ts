@@ -3,7 +3,7 @@ import { demand, taking } from './checks.ts';
 import { openCounter } from './counters.ts';
 import type { CollectionRules } from './indexes.ts';
 import { fitsBytes, isStorable, rowKey, settingsKey } from './keys.ts';
-import { listRows, type RowRead } from './list.ts';
+import { type ListedPlace, listRows, type RowRead } from './list.ts';
 import { type MigratedValues, withMigrations } from './migrations.ts';
 import { noPatterns, type SchemaPatterns } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
@@ -14,14 +14,16 @@ import type {
   AnyPrefixOptions,
   CollectionDeclaration,
   DataDeclaration,
+  IndexPage,
+  RowId,
 } from './types.ts';
 import { pendingMoveCheck, upkeepOf } from './upkeep.ts';
 
 /** The message of a bulk operation has 4 KiB, for a copy of the settings and for its input. */
 const settingsBytesMax = 2_048;
 
-type OpenedCollection = CollectionDeclaration & {
-  readonly name: string;
+export type NamedCollection = CollectionDeclaration & { readonly name: string };
+type OpenedCollection = NamedCollection & {
   readonly rules: CollectionRules;
   /** Whether rows can still be under their former keys. Null if no move is declared. */
   readonly isMoving: (() => boolean) | null;
@@ -70,23 +72,40 @@ function rowReader(
   };
 }
 
-function collectionReader(call: RunningCall, opened: OpenedCollection) {
-  const { name, indexes, idParts, rules } = opened;
-  const { refuse, runtime } = call;
-  const get = takingIds<void, unknown>(opened, rowReader(call, opened));
+export function readList(
+  call: RunningCall,
+  { name, indexes, idParts }: NamedCollection,
+  by: string | AnyPrefixOptions,
+  options?: AnyListOptions,
+  places?: ListedPlace[],
+): IndexPage<unknown, RowId> {
+  const { refuse, runtime, rows, table } = call;
+  const { moves, read } = call.collections.get(name)!;
   const answer = (read: RowRead): unknown =>
     typeof read === 'string'
-      ? call.rows.get(read)
-      : call.rows.range(read.prefix, { from: read.from, limit: read.limit });
+      ? rows.get(read)
+      : rows.range(read.prefix, { from: read.from, limit: read.limit });
   const listed = {
     name,
     indexes,
     ...(idParts && { idParts }),
-    sources: rules.moves.sources,
+    sources: moves.sources,
     refuse,
-    read: rules.read,
+    read,
     compare: runtime.compare,
+    table,
+    marksCursors: true,
+    places,
   };
+  const work = listRows(listed, by, options);
+  let next = work.next();
+  while (!next.done) next = work.next(next.value.map(answer));
+  return next.value;
+}
+
+function collectionReader(call: RunningCall, opened: OpenedCollection) {
+  const { name, rules } = opened;
+  const get = takingIds<void, unknown>(opened, rowReader(call, opened));
   return {
     key: taking(1, `db.${name}.key`, takingIds(opened, rules.ids.keyOf)),
     get: taking(1, `db.${name}.get`, get),
@@ -96,16 +115,7 @@ function collectionReader(call: RunningCall, opened: OpenedCollection) {
       for (let at = 0; at < ids.length; at++) rows[at] = get(ids[at]!);
       return rows;
     }),
-    list: taking(
-      2,
-      `db.${name}.list`,
-      (by: string | AnyPrefixOptions, options?: AnyListOptions) => {
-        const work = listRows({ ...listed, table: call.table, marksCursors: true }, by, options);
-        let next = work.next();
-        while (!next.done) next = work.next(next.value.map(answer));
-        return next.value;
-      },
-    ),
+    list: taking(2, `db.${name}.list`, readList.bind(null, call, opened)),
   };
 }
 
@@ -139,6 +149,7 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
       refuse('invalid-row', `the id of a row of ${name} is empty or too long`);
     if (updatedInCall !== call.number) updateState();
     updatedInCall = call.number;
+    call.written?.push(key);
     if (isMoving?.()) moveIn(id);
     const before = hasIndexes ? rules.storedEntries(id, call.rows.get(key), wasCurrent) : null;
     if (line === undefined) call.rows.set(key, row);

@@ -4,6 +4,17 @@ import type { KeyedValue, KeyOrder, RangeRead } from './list.ts';
 import type { ValuePattern } from './patterns.ts';
 import type { Refuser } from './refusals.ts';
 import type { ValueFunctions } from './stored.ts';
+import type { TableDefinition, TableOperation } from './types.ts';
+
+/** The context that the runtime gives to `transact`. */
+export type PlainContext = {
+  readonly key: string;
+  readonly table: string;
+  readonly from: { readonly writer: string };
+  readonly owners: readonly string[];
+  readonly timeMs: number;
+  readonly refuse: (reason: string) => never;
+};
 
 /** The `db` that the runtime gives to `transact`. */
 export type PlainRows = {
@@ -23,6 +34,10 @@ export type RuntimeFunctions = ValueFunctions & {
   readonly compare: KeyOrder;
   /** Always false under rules 6, which do not tell. */
   readonly isSealed: () => boolean;
+  /** The SHA-256 of a JSON text, in hexadecimal. */
+  readonly hashJson: (text: string) => string;
+  /** Begins the call's output with the line of SC1. False if the table cannot have a schedule. */
+  readonly openSchedule: () => boolean;
   /** The JSON of a row, or `null`. */
   readonly rowText: (key: string) => string;
   /** These two decline with undefined, for a row that does not match and for an id that needs an escape. */
@@ -62,4 +77,18 @@ export type RunningCall = {
   /** All entry points share these, because each call pays for their memory. */
   readonly collections: ReadonlyMap<string, CollectionRules>;
   readonly runtime: RuntimeFunctions;
+  /** The keys of the rows that operations have written since the call's first `each`. */
+  written: string[] | null;
+};
+
+export type MessageHandler = (message: Record<string, unknown>, context: PlainContext) => unknown;
+
+/** What `extension.ts` builds on. `reading` and `writing` are the two kinds of `db`. */
+export type ProgramParts = {
+  readonly call: RunningCall;
+  readonly definition: TableDefinition;
+  readonly reading: Readonly<Record<string, object>>;
+  readonly writing: Readonly<Record<string, object>>;
+  readonly refuse: (code: string, text?: string) => never;
+  readonly handlerOf: (operation: TableOperation) => MessageHandler;
 };

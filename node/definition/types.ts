@@ -162,6 +162,12 @@ export type CollectionReader<C extends CollectionDeclaration> = {
   /** The row of each id, in the same order. */
   readonly getMany: (ids: readonly IdOf<C>[]) => (SchemaOutput<C['schema']> | null)[];
   readonly list: (...given: AnyListArguments<C>) => IndexPage<SchemaOutput<C['schema']>, IdOf<C>>;
+  /** Yields the rows of a list, of which `limit` can be any number. Pass a `cursor` as `after` to continue. */
+  readonly each: (...given: AnyListArguments<C>) => Iterable<{
+    readonly id: IdOf<C>;
+    readonly value: SchemaOutput<C['schema']>;
+    readonly cursor: string;
+  }>;
   /** The row's key in the table. */
   readonly key: (id: IdOf<C>) => string;
 };
@@ -221,8 +227,16 @@ export type WriteContext<T extends WithData> = QueryContext<T> & {
     stream: Name,
     value: SchemaInput<StreamsOf<T>[Name]>,
   ) => void;
-  /** Another unique id for a row each time. Only a signed call, or one with an id, can use it. */
+  /** Another unique id for a row each time. It needs a signed call, a scheduled one, or one with an id. */
   readonly newId: () => string;
+  /** Lets the network call a transaction or a scan, by default as soon as possible. Returns an id for `cancel`. */
+  readonly schedule: (
+    name: string,
+    input?: unknown,
+    options?: { readonly atMs?: number },
+  ) => string;
+  /** Returns false if the call has already run, or has been canceled. */
+  readonly cancel: (id: string) => boolean;
 };
 
 /** What a transaction can use. */
@@ -231,6 +245,8 @@ export type TransactionContext<T extends WithData> = WriteContext<T> & {
   readonly writer: string;
   /** True for each owner alone, whatever the table's threshold. */
   readonly isOwner: boolean;
+  /** Whether the schedule has made this call, and not a writer. */
+  readonly isScheduled: boolean;
 };
 
 /** What a signed call can use. It has no writer, because any writer can relay it. */
@@ -253,7 +269,49 @@ export type BulkContext<T extends WithData, Row, Id = string> = BulkCaller<T> &
     readonly remove: () => RowRemoval;
   };
 
-export type OperationKind = 'transaction' | 'signed' | 'query' | 'bulk' | 'import';
+/** What `over` returns: a collection, and the options of a list without its page. */
+export type ScanSelection<T extends WithData, Rows = CollectionsOf<T>> = {
+  [Name in keyof Rows]: { readonly rows: Name } & SelectionOf<Rows[Name]>;
+}[keyof Rows];
+type SelectionOf<C> = C extends { readonly indexes: infer Indexes }
+  ?
+      | Omit<PrefixOptions<C>, keyof PageBounds>
+      | {
+          [Name in keyof Indexes]: { readonly index: Name } & Omit<
+            NonNullable<ListArguments<Indexes[Name]>[0]>,
+            keyof PageBounds
+          >;
+        }[keyof Indexes]
+  : never;
+export type ScannedRows = AnyListOptions & {
+  readonly rows: string;
+  readonly index?: string;
+  readonly prefix?: readonly (string | number)[];
+};
+
+/** What `map` can use. Its `db` and `timeMs` are those of the scanned version. */
+export type MapContext<T extends WithData, C extends CollectionDeclaration> = QueryContext<T> & {
+  readonly id: IdOf<C>;
+  readonly row: SchemaOutput<C['schema']>;
+  readonly total: Record<'add' | 'min' | 'max', (name: string, value: bigint | number) => void>;
+};
+
+/** What `finish` gets: the results of `map` by their names, and the version that was scanned, with its time. */
+export type FinishedScan = Record<'totals' | 'minimums' | 'maximums', Map<string, bigint>> & {
+  readonly version: number;
+  readonly timeMs: number;
+};
+/** Why a scan has no totals. */
+export type FailedScan = { readonly cause: string; readonly reason: string };
+
+export type AnyScanOperation = TableOperation & {
+  readonly over: (input: unknown) => ScannedRows;
+  readonly map: (context: object, input: unknown) => void;
+  readonly finish: (context: object, result: object, input: unknown) => unknown;
+  readonly onFailure?: (context: object, failure: object, input: unknown) => unknown;
+};
+
+export type OperationKind = 'transaction' | 'scan' | 'signed' | 'query' | 'bulk' | 'import';
 
 /** The last argument of `data.transaction` and `data.signed`. */
 export type OperationOptions<Input> = {
@@ -272,7 +330,9 @@ export type TableOperation<Kind = OperationKind, Input = unknown, Reply = unknow
   readonly hint?: (input: unknown) => unknown;
   /** Missing in an import for any collection. */
   readonly collection?: string;
-  readonly allow?: (caller: object) => unknown;
+  readonly allow?: (caller: object, input?: unknown) => unknown;
+  /** True if no writer can call it. */
+  readonly scheduledOnly?: boolean;
   /** Exists only for the type checker. */
   readonly types?: { readonly input: Input; readonly reply: Reply };
 };

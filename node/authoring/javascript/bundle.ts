@@ -9,7 +9,7 @@ import { type BuildOptions, build, type Message } from 'esbuild';
 import { buildFailed, type ProgramSources, sourceless } from '../languages/compiler.ts';
 import { definitionScript } from './definition-module.ts';
 import { portablePaths, shownPath } from './portable-paths.ts';
-import { providedModules } from './provided-modules.ts';
+import { providedModules, withoutProvidedModules } from './provided-modules.ts';
 import { runtimeFolder } from './runtime-files.ts';
 
 type BundleStart = Pick<BuildOptions, 'entryPoints' | 'stdin'>;
@@ -63,7 +63,10 @@ export function isDefinition({ files }: Bundle): boolean {
   return files.includes('anwansi:table/define.ts');
 }
 
-function definitionBundle(plain: Bundle, { entry, isTable }: ProgramSources): Promise<Bundle> {
+async function definitionBundle(
+  plain: Bundle,
+  { entry, isTable }: ProgramSources,
+): Promise<Bundle> {
   const { exports, folder } = plain;
   const flaw = [
     !isTable && 'a definition needs "table": true in program.json',
@@ -72,7 +75,8 @@ function definitionBundle(plain: Bundle, { entry, isTable }: ProgramSources): Pr
       'a definition cannot also export transact or step, because they would bypass its rules',
   ].find(Boolean);
   if (flaw) throw buildFailed(`the build of ${entry}`, flaw);
-  return rebundle({ ...plain, start: startOf(definitionScript(entry), folder) });
+  const { code } = await rebundle(plain, { plugins: [withoutProvidedModules] });
+  return rebundle({ ...plain, start: startOf(definitionScript(entry, code), folder) });
 }
 
 /** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */

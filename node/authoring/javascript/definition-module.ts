@@ -20,6 +20,7 @@ const generated: Readonly<Record<string, string>> = {
     export { checkOpening } from 'anwansi:private';`,
   // Each call with an id needs a hash, so this skips the byte arrays of `anwansi:crypto`.
   'table/host': `import { runSigned } from 'anwansi:requests';
+    export { extension } from './extension.ts';
     export { programOfDefinition } from './program.ts';
     const compiled = globalThis[Symbol.for('anwansi:crypto')];
     const sha256 = 2;
@@ -30,11 +31,18 @@ const generated: Readonly<Record<string, string>> = {
     export const provided = { runSigned, hashJson, ...globalThis[Symbol.for('anwansi:definition')] };`,
 };
 
-/** The script of a program whose default export is a definition. */
-export function definitionScript(entry: string): string {
-  return `import { programOfDefinition, provided } from 'anwansi:definition';
+/** A property with a name that `extension.ts` provides, unless it is an operation, as in `cancel: data.signed(…)`. */
+const extensionName = /[.{,"'`](schedule|cancel|isScheduled|scan|each)\b(?!:[\w$]+\.)/;
+
+/**
+ * The script of a program whose default export is a definition.
+ * @param ownCode - The author's files and packages, without whitespace.
+ */
+export function definitionScript(entry: string, ownCode: string): string {
+  const extension = extensionName.test(ownCode) ? ', extension' : '';
+  return `import { programOfDefinition, provided${extension} } from 'anwansi:definition';
     import definition from './${entry}';
-    export const { transact, step } = programOfDefinition(definition, provided);
+    export const { transact, step } = programOfDefinition(definition, provided${extension});
     export { definition };`;
 }
 

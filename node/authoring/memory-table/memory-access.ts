@@ -3,6 +3,12 @@
 import { hex } from '../../../protocol/bytes.ts';
 import { readSignedReply, requestField } from '../../../protocol/receipt/table/signed-outcome.ts';
 import { messageFuelMax, patchOf, roundCountMax } from '../../../protocol/table/encoding/rounds.ts';
+import {
+  idleLine,
+  schedulePrefixes,
+  scheduleWriter,
+} from '../../../protocol/table/encoding/schedule.ts';
+import { runScan } from '../../../protocol/table/schedule/scan.ts';
 import { runTransition } from '../../../protocol/table/table.ts';
 import { TrieView } from '../../../protocol/table/trie/view.ts';
 import { isUnchanged } from '../../api-schema/watched-spans.ts';
@@ -24,7 +30,7 @@ import type {
   TableAccess,
 } from '../../client/typed/access.ts';
 import { beforeWrite } from '../../client/typed/calls.ts';
-import { beforeDeployment } from '../../client/typed/errors.ts';
+import { beforeDeployment, scanGone } from '../../client/typed/errors.ts';
 import type { OutlinedSandbox } from '../../client/typed/outline.ts';
 import { readRows } from '../../client/typed/reads.ts';
 import { demand } from '../../definition/checks.ts';
@@ -38,6 +44,7 @@ import { checkedLine } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { runLoneTransaction } from '../lone-transaction.ts';
 import { zeroAddress } from '../table-test-file.ts';
+import { MemorySchedule } from './memory-schedule.ts';
 
 /** The installed program, and its JavaScript runtime. */
 export type MemoryProgram = { readonly sandbox: OutlinedSandbox; readonly runtime: number };
@@ -58,6 +65,7 @@ export type MemoryState = {
   readonly owners: readonly Uint8Array[];
   /** The limit of each transaction. */
   readonly fuel: bigint;
+  readonly schedule: MemorySchedule;
   program: MemoryProgram;
   view: TrieView;
   version: number;
@@ -82,7 +90,13 @@ export function emptyState(
   const changed = Promise.withResolvers<void>();
   const clock = { timeMs };
   const owners = [owner];
-  const versions = { view, version: 0, madeMs: timeMs, earlier: [] };
+  const versions = {
+    view,
+    version: 0,
+    madeMs: timeMs,
+    earlier: [],
+    schedule: new MemorySchedule(),
+  };
   return { clock, createdMs: timeMs, owners, fuel, program, ...versions, queue, changed };
 }
 
@@ -136,7 +150,8 @@ function latestVersion(state: MemoryState): OpenedVersion {
     programId: program,
     age: ageFromNow(),
     awaitChange: async (spans, signal) => {
-      while (state.program === program && spans.every((span) => isUnchanged(state.view, span)))
+      const isSame = () => state.program === program && !state.schedule.hasWork(clock.timeMs);
+      while (isSame() && spans.every((span) => isUnchanged(state.view, span)))
         await abortable(state.changed.promise, signal);
     },
   };
@@ -155,21 +170,82 @@ function earlierVersion(state: MemoryState, at: number | Date): ReadableVersion 
   return { ...latestVersion({ ...state, ...found }), timeMs: isTime ? +at : found.madeMs };
 }
 
-async function sendLine(state: MemoryState, writer: Uint8Array, line: string): Promise<SentCall> {
+/** Runs a line as a group. Returns the line and the outcome of each call, of which a due order has several. */
+async function runLine(
+  state: MemoryState,
+  writer: Uint8Array,
+  line: string,
+): Promise<(readonly [line: string, sent: SentCall])[]> {
   const { view, clock, createdMs, owners, fuel } = state;
   const host = hostOf(state);
-  const terms = { writer, fuel, timeMs: clock.timeMs, owners, createdMs };
-  const { root, failure, ran } = await runLoneTransaction(host, view.root, line, terms);
+  const schedule = state.schedule.terms(writer === scheduleWriter);
+  const terms = { writer, fuel, timeMs: clock.timeMs, owners, createdMs, schedule };
+  const { root, failure, calls, ...end } = await runLoneTransaction(host, view.root, line, terms);
   if (failure !== null) throw failureError(failure, null, () => 'the order has failed');
-  const { outcome, source } = ran!;
-  const common = {
-    version: commit(state, host.tries.get(root)!),
-    cause: outcome.cause,
-    source,
-    prove: noProof,
+  const version = commit(state, host.tries.get(root)!);
+  state.schedule.take(schedule, end, version);
+  return calls.map(({ line: own, outcome, source }) => {
+    const common = { version, cause: outcome.cause, source, prove: noProof };
+    if (outcome.cause !== null) return [own, { ...common, reply: null, refusal: outcome.reason }];
+    const { reply } = outcome;
+    return [own, { ...common, reply, refusal: null, ...requestField(line, reply) }];
+  });
+}
+
+/** Every write begins with this, so a scan runs while its version is still the latest. */
+async function runDueWork(state: MemoryState): Promise<void> {
+  const { schedule } = state;
+  while (schedule.hasWork(state.clock.timeMs)) {
+    const { scan } = schedule;
+    if (scan?.result === null) scan.result = await driveTable(runScan(scan.input), hostOf(state));
+    else
+      for (const [line, sent] of await runLine(state, scheduleWriter, idleLine)) {
+        const id = JSON.parse(line).at(-1)?.scanned?.id;
+        if (id !== undefined)
+          schedule.finishes.set(id, [...(schedule.finishes.get(id) ?? []), sent]);
+      }
+  }
+}
+
+/** Runs after the earlier writes, and after whatever is due. */
+export function inTurn<T>(
+  state: MemoryState,
+  work: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  const result = state.queue.then(() =>
+    beforeWrite(async () => {
+      signal?.throwIfAborted();
+      await runDueWork(state);
+      return work();
+    }),
+  );
+  state.queue = result.catch(() => undefined);
+  return result;
+}
+
+async function beforeRead(state: MemoryState, signal?: AbortSignal): Promise<void> {
+  signal?.throwIfAborted();
+  if (state.schedule.hasWork(state.clock.timeMs)) await inTurn(state, async () => undefined);
+}
+
+async function finishOf(
+  state: MemoryState,
+  ...[{ id, version }, { signal }]: Parameters<TableAccess['finish']>
+): Promise<SentCall> {
+  const find = async (): Promise<SentCall | undefined> => {
+    const [request] = await readRows(latestVersion(state), [schedulePrefixes.scans + id]);
+    // An equal call can use the id again while the clock stands still.
+    const all = state.schedule.finishes.get(id) ?? [];
+    if (request === null && all.length === 0) throw scanGone(id);
+    return all.find((one) => one.version > version) ?? (request ? undefined : all.at(-1));
   };
-  if (outcome.cause !== null) return { ...common, reply: null, refusal: outcome.reason };
-  return { ...common, reply: outcome.reply, refusal: null, ...requestField(line, outcome.reply) };
+  for (;;) {
+    const { promise: changed } = state.changed;
+    const sent = await inTurn(state, find, signal);
+    if (sent !== undefined) return sent;
+    await (signal ? abortable(changed, signal) : changed);
+  }
 }
 
 /** It has no tokens, and no batch that could be interrupted. */
@@ -196,6 +272,7 @@ async function applyToRows(
   });
   const end = await driveTable(work, host);
   if ('failure' in end) throw failureError(end.failure, batch, (at) => `the batch has failed${at}`);
+  if (options.isEdit) state.schedule.reset();
   const patch = patchOf(end);
   if (patch !== null) await driveTable(host.tries.applyPatch(patch), host);
   return {
@@ -222,26 +299,16 @@ async function outcomeIn(opened: OpenedVersion, request: SignedRequest): Promise
 }
 
 export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAccess {
-  const inTurn = <T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T> => {
-    const result = state.queue.then(() =>
-      beforeWrite(() => {
-        signal?.throwIfAborted();
-        return write();
-      }),
-    );
-    state.queue = result.catch(() => undefined);
-    return result;
-  };
   return {
     address: hex(zeroAddress),
     writer: hex(writer),
     latest: async ({ minVersion = 0, signal }) => {
-      signal?.throwIfAborted();
+      await beforeRead(state, signal);
       if (state.version >= minVersion) return latestVersion(state);
       throw new TableError('TABLE_READ_STALE', `the table is at version ${state.version}`);
     },
     earlier: async (at, { signal }) => {
-      signal?.throwIfAborted();
+      await beforeRead(state, signal);
       return earlierVersion(state, at);
     },
     firstOutline: state.program.sandbox.outline ?? null,
@@ -251,11 +318,16 @@ export function memoryAccess(state: MemoryState, writer: Uint8Array): TableAcces
         checkDeadline(deadline);
         return checkedLine(key, message, 1);
       });
-      return inTurn(() => sendLine(state, writer, line), deadline.signal);
+      return inTurn(
+        state,
+        async () => (await runLine(state, writer, line))[0]![1],
+        deadline.signal,
+      );
     },
+    finish: (scan, deadline) => finishOf(state, scan, deadline),
     apply: (batch, options) =>
-      inTurn(() => applyToRows(state, writer, batch, options), options.signal),
-    outcome: (request) => inTurn(() => outcomeIn(latestVersion(state), request)),
-    close: () => inTurn(async () => undefined),
+      inTurn(state, () => applyToRows(state, writer, batch, options), options.signal),
+    outcome: (request) => inTurn(state, () => outcomeIn(latestVersion(state), request)),
+    close: () => inTurn(state, async () => undefined),
   };
 }

@@ -21,6 +21,7 @@ import { testSigner } from '../test-signers.ts';
 import {
   builtProgram,
   emptyState,
+  inTurn,
   type MemoryProgram,
   memoryAccess,
   wakeWatchers,
@@ -49,8 +50,10 @@ export type TestControls<T extends TableDefinition> = {
   readonly $as: (name: string) => MemoryTable<T>;
   /** An end user, whose key depends only on the name. */
   readonly $signer: (name: string) => RequestSigner & { readonly id: string };
-  /** The chain's time, which moves only when you set it. */
+  /** The chain's time, which moves only when you set it. Whatever is due runs when you next use the table. */
   readonly $clock: { timeMs: number };
+  /** Keeps scans from finishing until you call its result, so that a test can write after the scanned version. */
+  readonly $holdScans: () => () => void;
   /** Replaces the program with the source of a definition or its built program, and returns a client for it. */
   readonly $install: <Next extends TableDefinition>(
     definition: Next,
@@ -122,9 +125,21 @@ export async function memoryTable<T extends TableDefinition>(
     $as: (name) => clientOf(own, name),
     $signer: (name) => ({ ...testSigner(name), id: signerId(testSigner(name)) }),
     $clock: state.clock,
+    $holdScans: () => {
+      const hold = {};
+      state.schedule.holds.add(hold);
+      return () => {
+        state.schedule.holds.delete(hold);
+        wakeWatchers(state);
+      };
+    },
     $install: async (next, built = null) => {
-      state.program = await metered(next, built);
-      wakeWatchers(state);
+      const program = await metered(next, built);
+      await inTurn(state, async () => {
+        state.program = program;
+        state.schedule.reset();
+        wakeWatchers(state);
+      });
       return clientOf(next, writer);
     },
     $fuel: () => fuel,

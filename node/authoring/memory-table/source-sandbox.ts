@@ -11,6 +11,7 @@ import { textOfBytes } from '../../../protocol/table/row.ts';
 import type { ImportReader } from '../../../protocol/table/transact/message.ts';
 import { runSequence, type SequenceCall } from '../../../protocol/table/transact/sequence.ts';
 import type { Executor, MessageNote } from '../../base/interfaces.ts';
+import { extension } from '../../definition/extension.ts';
 import { fullOutlineOf } from '../../definition/outline.ts';
 import {
   type PlainProgram,
@@ -79,6 +80,7 @@ async function loadRuntime() {
     copy: (value, pattern) => current().copy(value, pattern),
     compare: (a, b) => current().compare(a, b),
     isSealed: () => current().isSealed(),
+    openSchedule: () => current().openSchedule(),
     isSweeping: (hash) => current().isSweeping(hash),
     spareKeys: (wanted) => current().spareKeys(wanted),
     count: (key) => current().count(key),
@@ -116,7 +118,7 @@ let runtime: ReturnType<typeof loadRuntime> | undefined;
 
 async function sourceExecutor(definition: TableDefinition): Promise<Executor> {
   const { provided, run } = await (runtime ??= loadRuntime());
-  const program = programOfDefinition(definition, provided);
+  const program = programOfDefinition(definition, provided, extension);
   const runMessage = (input: Uint8Array, read: ImportReader) => {
     let hasTrapped = false;
     const readRow: RowReader = (request) => {

@@ -63,6 +63,9 @@ export type SentCall = Omit<WriteOutcome, 'line' | 'receipt'> & {
   readonly prove: () => Promise<Uint8Array>;
 };
 
+/** The id of a scan's request, and a version that is not earlier than the request. */
+export type StartedScan = { readonly id: string; readonly version: number };
+
 /** The options of a bulk operation, an import or the building of indexes, for each of their batches. */
 export type BulkCallOptions = WriteDeadline &
   Pick<TransitionOptions, 'fuel' | 'budget' | 'onProgress'>;
@@ -88,6 +91,8 @@ export type TableAccess = {
   /** Call this if the node proves nothing recent. */
   readonly preferNextNode: () => void;
   readonly send: (line: TableMessage, options: WriterSendOptions) => Promise<SentCall>;
+  /** Waits for the outcome of a scan's finish, which may already have run. */
+  readonly finish: (scan: StartedScan, options: WriteDeadline) => Promise<SentCall>;
   /** Sends lines, or a message for each row, to `step`. An edit is sent as it is, without any check. */
   readonly apply: (
     batch: TableBatch | null,

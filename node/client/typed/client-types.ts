@@ -49,6 +49,8 @@ type RefusableCall<Arguments extends unknown[], Reply, Refusal> = {
 
 type MethodsByKind<Input, Reply, Refusal> = {
   transaction: RefusableCall<CallArguments<Input, OnceOptions>, Reply, Refusal>;
+  /** Ends with the outcome of the finish. */
+  scan: RefusableCall<CallArguments<Input, OnceOptions>, Reply, Refusal>;
   signed: RefusableCall<[input: Input, options: SigningOptions & WriteDeadline], Reply, Refusal> & {
     /** Makes a request for `$submit`. It needs no account. */
     readonly sign: (input: Input, options: SigningOptions) => Promise<SignedRequest>;

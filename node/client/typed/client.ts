@@ -104,6 +104,7 @@ function methodOf(
   { kind, input }: TableOperation,
 ): object {
   switch (kind) {
+    case 'scan':
     case 'transaction':
       return refusable(name, attemptTransaction.bind(null, access, name));
     case 'signed':

@@ -29,6 +29,11 @@ export function callFailed(operation: string, reason: string, source: string | n
   return new TableError('TABLE_CALL_FAILED', `${operation} has failed: ${reason}${place}`);
 }
 
+export function scanGone(id: string): TableError {
+  const message = `the scan ${id} is no longer requested, and its finish was not found`;
+  return new TableError('TABLE_SCAN_GONE', message);
+}
+
 /** A former program's answers could have other types, and the installed program could misread the old rows. */
 export function beforeDeployment(version: number): TableError {
   const message = `version ${version} may have had another program than the installed one, so only untyped reads can show its rows`;

@@ -16,6 +16,9 @@ const reasonLengthMax = 200;
 const signatureRules = 7;
 /** The first rules whose hosts apply updates. */
 const updateRules = 7;
+/** The first rules with a schedule. An output that writes its rows begins with this line. */
+const scheduleRules = 8;
+const scheduleLine = '@\n';
 /** Requests scan the oldest markers, so large ones would make others pay. A marker adds one level. */
 const forMarker = { bytesMax: 1024, depth: 1 };
 /** As in node/client/requests/request.ts. */
@@ -98,6 +101,7 @@ function successOf(replyText, fallbackOf) {
   const parts = [...hiddenLines, ...writes.values(), '<', replyText, '\n'];
   if (updates.isEmpty()) return parts.join('');
   const { lines, reasons } = updates.forHost();
+  if (parts[0] === scheduleLine) lines.unshift(parts.shift());
   return lines.concat(parts, reasons.map(fallbackOf)).join('');
 }
 
@@ -239,6 +243,12 @@ function storedText(value) {
   }
 }
 
+function openSchedule() {
+  if (!(input.rules >= scheduleRules) || input.separator !== '/') return false;
+  if (hiddenLines[0] !== scheduleLine) hiddenLines.unshift(scheduleLine);
+  return true;
+}
+
 /** Extends a kit of `synchronous.js` or `step.js`. */
 export function withTransact(inner, read, native) {
   kit = inner;
@@ -263,6 +273,7 @@ export function withTransact(inner, read, native) {
     ...shortcuts,
     compare: native,
     isSealed: () => input.sealed === true,
+    openSchedule,
     storedText,
     parseStored,
   };
