@@ -106,13 +106,13 @@ export function unmistakable(name: string, exactly = withoutConfusables): string
   return exact === name ? name : `${name} (${exact})`;
 }
 
-/** A value of a row as JSON. A string has no quotes, unless it could pass for something else. */
+/** A value of a row as JSON. A string has no quotes, unless it could pass for something else. A stored `bigint` ends with n. */
 export function valueText(value: unknown): string {
   const isPlain =
     typeof value === 'string' &&
     Number.isNaN(Number(value)) &&
-    !/^(\s|["[{]|(true|false|null)$)|[\n\t]|\s$/.test(value);
-  return isPlain ? value : JSON.stringify(value);
+    !/^(\s|["[{]|(true|false|null|-?\d+n)$)|[\n\t]|\s$/.test(value);
+  return isPlain ? value : JSON.stringify(value).replace(/\{"\$bigint":"(-?\d+)"\}/g, '$1n');
 }
 
 /** Quotes an untrusted name, so that it cannot pass for the text around it or for several names. */

@@ -7,6 +7,7 @@
  * A step cannot read the settings, so a writer's message *claims* their value. The claim is sent to the real
  * row, whose refusal in round 2 fails the whole batch.
  */
+import { fromStored, toStored } from './bigints.ts';
 import { hasOnly, taking } from './checks.ts';
 import {
   type CollectionRules,
@@ -113,8 +114,10 @@ function bulkResult(
 ): unknown {
   const { textOf, given } = state;
   const { key, from, timeMs } = state.context;
-  const row = rules.read(key, stored);
-  const text = textOf(row);
+  const { bigints } = rules;
+  const json = rules.readJson(key, stored);
+  const text = textOf(json);
+  const row = bigints === null ? json : fromStored(json, bigints);
   given.id = rules.ids.idOf(id);
   given.row = row;
   given.settings = settings;
@@ -123,9 +126,10 @@ function bulkResult(
   const result = operation.run!(given, input);
   if (state.failure !== null) throw state.failure;
   if (result === removal) return null;
+  const changed = bigints === null ? result : toStored(result, bigints);
   // The operation may have changed the row in place.
-  if (result === row && textOf(row) === text) return stored;
-  return rules.parse(key, result, () => (row === stored ? JSON.parse(text!) : stored));
+  if (result === row && textOf(changed) === text) return stored;
+  return rules.parse(key, changed, () => (json === stored ? JSON.parse(text!) : stored));
 }
 
 function importedRow(state: StepState, rules: CollectionRules, given: unknown, stored: unknown) {
@@ -190,7 +194,7 @@ const isSliceBound = (bound: unknown): bound is number =>
 
 /** Returns the row to store. Entries follow from the stored row, so it gets its defaults if an index needs one. */
 function sendEntries(state: StepState, rules: CollectionRules, id: string, stored: unknown) {
-  const row = rules.read(state.context.key, stored);
+  const row = rules.readJson(state.context.key, stored);
   const entries = rules.entriesFor(id, rules.sortedCopy(row));
   sendChanges(state, rules, id, noEntries, entries);
   if (row === stored) return stored;

@@ -6,7 +6,7 @@
  * - `rows.ts` is the `db` of an operation. `indexes.ts`, `counters.ts`, `events.ts` and `ids.ts` keep the other rows.
  * - `extension.ts` adds `each`, the schedule (`schedule.ts`) and scans (`scans.ts`) to a program that uses them.
  * - `stored.ts` takes rows through their schemas, and `inputs.ts` inputs and events. `patterns.ts` lets compiled
- *   code stand in for simple schemas.
+ *   code stand in for simple schemas. `bigints.ts` turns large whole numbers into JSON, and back.
  * - `migrations.ts` and `moves.ts` let reads show old rows in their new form. For a deployment, `inspect.ts` says
  *   what stored rows need, and `repair.ts` does it.
  * - `keys.ts` has all keys, `row-ids.ts` the ids with parts, and `list.ts` reads a page of an index. Clients use both on proved rows.

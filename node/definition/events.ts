@@ -1,9 +1,11 @@
 /** Appends events to their streams. Their numbers have no gaps, so a reader knows if one is gone. */
+import { toStored } from './bigints.ts';
 import { demand, taking } from './checks.ts';
-import { parserOf } from './inputs.ts';
+import { parserOf, type ValueParser } from './inputs.ts';
 import { streamKey } from './keys.ts';
 import type { RunningCall } from './runtime.ts';
-import type { DataDeclaration } from './types.ts';
+import { placesOf } from './shapes.ts';
+import type { DataDeclaration, StandardSchema } from './types.ts';
 
 /** The numbers of the stored events. */
 export type StreamBounds = { readonly first: number; readonly last: number };
@@ -11,6 +13,13 @@ export type StreamBounds = { readonly first: number; readonly last: number };
 export type EventRow = { readonly timeMs: number; readonly value: unknown };
 
 export const emptyStream: StreamBounds = { first: 1, last: 0 };
+
+/** Returns the function that turns what an operation emits into the value to store. */
+function eventParser(call: RunningCall, name: string, schema: StandardSchema): ValueParser {
+  const parse = parserOf(schema, name, 'invalid-row', call.refuse, call.runtime.copy);
+  const bigints = placesOf(schema);
+  return bigints === null ? parse : (given) => toStored(parse(toStored(given, bigints)), bigints);
+}
 
 export function emitterOf(
   call: RunningCall,
@@ -21,7 +30,7 @@ export function emitterOf(
       name,
       {
         key: streamKey(name),
-        parse: parserOf(schema, name, 'invalid-row', call.refuse, call.runtime.copy),
+        parse: eventParser(call, name, schema),
         lifetimeMs: Math.floor(lifetimeMs),
       },
     ]),

@@ -4,6 +4,7 @@
  * A caller's *horizon* is the earliest `createdMs` that a new id can have. Only ids from before the horizon are
  * removed, and the horizon never moves back, so a retry of a removed id never runs.
  */
+import { everywhere, type StoredReply, toStored } from './bigints.ts';
 import { demand } from './checks.ts';
 import { callerKey, fitsBytes, sweepKey } from './keys.ts';
 import type { RunningCall } from './runtime.ts';
@@ -26,7 +27,7 @@ const horizonStepMs = 600_000;
 const idPattern = /^[\w.:@-]{1,64}$/;
 
 /** `createdMs` is the first field in a stored row, so it can be read alone. */
-type IdRow = { readonly createdMs: number; readonly digest: string; readonly reply: unknown };
+type IdRow = StoredReply & { readonly createdMs: number; readonly digest: string };
 /** The next sweep begins at the id `from`, but not before `resumeMs`. */
 type SweepRow = { readonly from: string; readonly resumeMs: number };
 
@@ -39,7 +40,7 @@ export type IdentifiedCall = {
   readonly lifetimeMs: number;
 };
 
-export type CallReply = { readonly reply: unknown; readonly repeated?: true };
+export type CallReply = StoredReply & { readonly repeated?: true };
 
 function storedHorizon({ rows }: RunningCall, caller: string): number {
   return (rows.get(callerKey(caller)) as { readonly horizonMs: number } | null)?.horizonMs ?? 0;
@@ -87,7 +88,8 @@ export function runOnce(
   demand(typeof caller === 'string', 'the caller of ids must be a string');
   const key = `${callerKey(caller)}/${id}`;
   const earlier = rows.get(key) as IdRow | null;
-  if (earlier?.digest === digest) return { reply: earlier.reply, repeated: true };
+  if (earlier?.digest === digest)
+    return { reply: earlier.reply, hasBigints: earlier.hasBigints, repeated: true };
   if (earlier !== null)
     return refuse('id-reused', 'the id has run with another operation, input or createdMs');
   if (createdMs > timeMs + clockErrorMsMax) refuse('invalid-input', 'createdMs is in the future');
@@ -95,11 +97,14 @@ export function runOnce(
   if (!isYoung && createdMs < Math.max(timeMs - lifetimeMs, storedHorizon(call, caller)))
     refuse('may-have-run', 'createdMs is older than the lifetime of ids');
   const reply = run();
-  rows.set(key, { createdMs, digest, reply });
-  const isShort =
-    runtime.jsonWithin(reply, replyBytesMax) !== undefined ||
-    fitsBytes(JSON.stringify(reply), replyBytesMax);
+  const isShortJson = runtime.jsonWithin(reply, replyBytesMax) !== undefined;
+  const hasBigints = !isShortJson && runtime.storedText(reply) === null;
+  const row: IdRow = hasBigints
+    ? { createdMs, digest, hasBigints, reply: toStored(reply, everywhere) }
+    : { createdMs, digest, reply };
+  rows.set(key, row);
+  const isShort = isShortJson || fitsBytes(JSON.stringify(row.reply), replyBytesMax);
   demand(isShort, 'the reply of a call with an id can have at most 1 KiB');
   if (runtime.isSweeping(digest)) removeExpired(call, caller, lifetimeMs);
-  return { reply };
+  return hasBigints ? { reply: row.reply, hasBigints } : { reply };
 }

@@ -4,6 +4,7 @@
  * Every write to a collection first updates the collection's *index state*, by dropping the indexes that this
  * program does not maintain. An index in that row has therefore missed no write, under any program.
  */
+import { type BigintPlaces, fromStored } from './bigints.ts';
 import { demand } from './checks.ts';
 import { groupPrefix, isStorable, shardOf, sliceCount, sortText } from './keys.ts';
 import { type MigratedValues, withMigrations } from './migrations.ts';
@@ -43,6 +44,8 @@ export type CollectionRules = {
   readonly ids: IdRules;
   readonly moves: IncomingMoves;
   readonly patterns: SchemaPatterns;
+  /** Only `read` returns a `bigint`. All other functions here take and return its stored form. */
+  readonly bigints: BigintPlaces | null;
   /** A stored row after its migrations, without defaults. `applied` gets their numbers. */
   readonly upgrade: (key: string, stored: unknown, applied?: number[]) => unknown;
   readonly isOld: MigratedValues['isOld'];
@@ -50,6 +53,7 @@ export type CollectionRules = {
   readonly sortedCopy: StoredValues['sortedCopy'];
   /** What an operation sees of a stored row. Refuses the call if the row does not have its type. */
   readonly read: (key: string, stored: unknown) => unknown;
+  readonly readJson: CollectionRules['read'];
   /** The row to store for what an operation has given. `storedOf` returns the row that it replaces, or null. */
   readonly parse: (key: string, given: unknown, storedOf: () => unknown) => unknown;
   /**
@@ -111,13 +115,17 @@ export function collectionRules(
   const mayBeOld = (id: string, stored: unknown): boolean =>
     stored !== null && (!values.matches(stored, patterns.typed) || !!isOld?.(stored, ids.idOf(id)));
   const invalid = (text: string): never => refuse('invalid-row', text);
-  const makers = names.map((index) =>
-    entryMaker(
+  const { bigints } = plain;
+  const readJson: CollectionRules['read'] = (key, stored) =>
+    stored === null ? null : read(stored, key, invalid);
+  const makers = names.map((index): ReturnType<typeof entryMaker> => {
+    const make = entryMaker(
       `${name}.${index}`,
       indexes[index] as IndexFunctions<unknown, RowId>,
       idParts ? ids.idOf : null,
-    ),
-  );
+    );
+    return bigints === null ? make : (id, row) => make(id, fromStored(row, bigints));
+  });
   return {
     hasIndexes: names.length > 0,
     indexNames: names,
@@ -125,11 +133,13 @@ export function collectionRules(
     ids,
     moves: movesInto(data, name, refuse),
     patterns,
+    bigints,
     upgrade: (key, stored, applied) => upgrade(stored, key, invalid, applied),
     isOld,
     unknownField,
     sortedCopy: plain.sortedCopy,
-    read: (key, stored) => (stored === null ? null : read(stored, key, invalid)),
+    read: bigints === null ? readJson : (key, stored) => fromStored(readJson(key, stored), bigints),
+    readJson,
     parse: (key, given, storedOf) =>
       write(given, key, storedOf, invalid) ?? invalid(`a row of ${name} cannot be null`),
     entriesFor: (id, stored, isCurrent) => {

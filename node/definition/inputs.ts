@@ -1,11 +1,13 @@
 /** Takes inputs and events through their schemas. */
+import { fromStored } from './bigints.ts';
 import { patternsOf } from './patterns.ts';
 import type { BuiltInRefusal, Refuser } from './refusals.ts';
 import { issueText, type SchemaRun, schemaRunOf } from './schemas.ts';
+import { placesOf } from './shapes.ts';
 import type { ValueFunctions } from './stored.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
-/** Returns the schema's output, or refuses the call. */
+/** Takes the stored form of a value. Returns the schema's output, or refuses the call. */
 export type ValueParser = (value: unknown) => unknown;
 
 /** Callers use null and undefined for each other, so each counts as the other if the schema has no use for it. */
@@ -28,7 +30,7 @@ export function parserOf(
 ): ValueParser {
   const run = schemaRunOf(schema, subject);
   const { exact } = patternsOf(schema);
-  return (value) => {
+  const parse: ValueParser = (value) => {
     const copied = copy(value, exact);
     if (copied != null) return copied;
     const result = value == null ? resultOfNothing(run, value) : run(value);
@@ -36,4 +38,6 @@ export function parserOf(
       ? result.value
       : refuse(code, issueText(subject, result.issues));
   };
+  const bigints = placesOf(schema);
+  return bigints === null ? parse : (value) => parse(fromStored(value, bigints));
 }

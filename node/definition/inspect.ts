@@ -75,14 +75,14 @@ function checkStorable(
 /** The checks that rows and settings share. Returns the value as operations see it. */
 function inspectValue(
   call: RunningCall,
-  { read, unknownField }: Pick<CollectionRules, 'read' | 'unknownField'>,
+  { readJson, unknownField }: Pick<CollectionRules, 'readJson' | 'unknownField'>,
   { key, upgraded }: { readonly key: string; readonly upgraded: unknown },
   found: RowFindings,
 ): unknown {
   found.failedAt = 'schema';
   const path = unknownField(upgraded);
   if (path !== null) found.unknownField = path;
-  const value = read(key, upgraded);
+  const value = readJson(key, upgraded);
   if (value !== upgraded && sortedText(value) !== sortedText(upgraded)) found.lacksDefaults = true;
   if (found.lacksDefaults || found.migrations!.length > 0) checkStorable(call, key, value, found);
   found.failedAt = 'schema';
@@ -125,8 +125,8 @@ function inspectSettings(call: RunningCall, data: DataDeclaration, found: RowFin
   const { upgrade, unknownField, read, write } = settingsValues(data, call.runtime);
   const key = 'settings';
   const upgraded = upgrade(call.rows.get(settingsKey), key, throwing, found.migrations);
-  const rules = { unknownField, read: (_: string, value: unknown) => read(value, key, throwing) };
-  const settings = inspectValue(call, rules, { key, upgraded }, found);
+  const readJson = (_: string, value: unknown): unknown => read(value, key, throwing);
+  const settings = inspectValue(call, { readJson, unknownField }, { key, upgraded }, found);
   write(settings, key, () => upgraded, throwing);
   found.failedAt = 'migration';
   checkSettingsSize(settings, throwing);

@@ -2,6 +2,7 @@
  * The keys of a definition's rows. Each begins with names from the definition and a colon, and a user's text
  * comes only after that colon, so it cannot reach another kind of key.
  */
+import { digitsOf } from './bigints.ts';
 import { demand } from './checks.ts';
 import type { IndexGroup, IndexSortValue } from './types.ts';
 
@@ -72,7 +73,10 @@ export function shardOf(id: string): string {
 /** @param index - As COLLECTION.INDEX. */
 export function groupPrefix(index: string, group: IndexGroup): string {
   const isGroup = typeof group === 'string' || typeof group === 'boolean' || Number.isFinite(group);
-  demand(isGroup, 'the group of an index must be a string, a number or a boolean');
+  demand(
+    isGroup || typeof group === 'bigint',
+    'the group of an index must be a string, a number or a boolean',
+  );
   return index + ':' + escaped(group + '') + '/';
 }
 
@@ -89,12 +93,23 @@ export function sortText(value: IndexSortValue): string {
     const cut = (text: string): string => text.slice(0, keyBytesMax + 1);
     return cut(cut(value).replace(/[^"-\uffff]/g, escapedLow));
   }
+  if (typeof value === 'bigint') return bigintText(value);
   demand(Number.isSafeInteger(value), 'a sort value must be a string or a whole number');
   return value < 0 ? `-${padded(2 ** 53 + value)}` : padded(value);
 }
 
+/** A safe integer has the text of its number. Any other begins with a sign that sorts beyond those, and its length. */
+function bigintText(value: bigint): string {
+  if (Number.isSafeInteger(Number(value))) return sortText(Number(value));
+  const length = digitsOf(value < 0 ? -value : value).length;
+  if (value > 0) return `:${`${length}`.padStart(3, '0')}${value}`;
+  const complement = `${10n ** BigInt(length) + value}`.padStart(length, '0');
+  return `--${`${999 - length}`.padStart(3, '0')}${complement}`;
+}
+
 /** Whether a position in a sorted index begins as that of a number does. */
-export const beginsWithNumber = (position: string): boolean => /^-?\d{16} /.test(position);
+export const beginsWithNumber = (position: string): boolean =>
+  /^(-?\d{16}|(--|:)\d{19,}) /.test(position);
 
 export const streamKey = (stream: string): string => `_events:${stream}`;
 export const eventKey = (stream: string, number: number): string =>

@@ -164,8 +164,9 @@ function* checkSortType(
     const { sort } = indexes[index] as Required<IndexFunctions<unknown, RowId>>;
     if (row !== null && typeof sort(read(keyOf(id), row), idOf(id)) === 'string') type = 'string';
   }
+  const typeOf = (bound: unknown): string => (typeof bound === 'bigint' ? 'number' : typeof bound);
   const wrong = Object.keys(given).find(
-    (option) => given[option] !== undefined && typeof given[option] !== type,
+    (option) => given[option] !== undefined && typeOf(given[option]) !== type,
   );
   if (wrong !== undefined)
     refuse('invalid-input', `"${wrong}" does not fit the index ${index}, which sorts by ${type}s`);

@@ -5,6 +5,7 @@
  * would recognize can be written, so it changes each row once, and needs no record of its progress.
  * `repair.ts` stores what reads already show.
  */
+import { type BigintPlaces, fromStored, toStored } from './bigints.ts';
 import { checkFields, demand, isRecord } from './checks.ts';
 import { noPatterns, patternKinds, type SchemaPatterns, type ValuePattern } from './patterns.ts';
 import { partsOf } from './schema-types.ts';
@@ -178,6 +179,17 @@ function stepOf(change: RowMigration): Omit<RowStep, 'number'> {
   };
 }
 
+/** Lets a step see each `bigint` that the present schema has a place for. It may move others to such a place. */
+function withBigints(step: RowStep, bigints: BigintPlaces | null): RowStep {
+  if (bigints === null) return step;
+  const revived = (row: unknown): unknown => fromStored(row, bigints);
+  return {
+    ...step,
+    when: (row, id) => step.when(revived(row), id),
+    run: (row, id) => toStored(revived(step.run(revived(row), id)), bigints),
+  };
+}
+
 /** A row that matches these needs no `rename`, `remove` or `fill`, so it can take the runtime's shortcuts. */
 function currentPatterns(
   { typed, exact }: SchemaPatterns,
@@ -227,7 +239,9 @@ export function withMigrations(
   idAt: (key: string) => unknown,
 ): MigratedValues {
   const steps = migrations.flatMap((one, number): RowStep[] =>
-    isMove(one) || one.over !== over ? [] : [{ ...stepOf(one), number }],
+    isMove(one) || one.over !== over
+      ? []
+      : [withBigints({ ...stepOf(one), number }, values.bigints)],
   );
   if (steps.length === 0)
     return { ...values, upgrade: unchanged, upgradeOrKeep: unchanged, isOld: null };

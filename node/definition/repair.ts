@@ -41,7 +41,7 @@ function repairRow(collection: RepairedCollection, key: string, stored: unknown)
   const id = rules.ids.textOfKey(key);
   if (id === null) return;
   const upgraded = rules.upgrade(key, stored);
-  const row = rules.read(key, upgraded);
+  const row = rules.readJson(key, upgraded);
   if (row !== stored) rows.set(key, row);
   if (!rules.hasIndexes) return;
   // The row is stored by now, so an index function may change it.

@@ -1,4 +1,5 @@
 /** The `db` of an operation: typed collections, counters and settings over the table's plain rows. */
+import { fromStored, toStored } from './bigints.ts';
 import { demand, taking } from './checks.ts';
 import { openCounter } from './counters.ts';
 import type { CollectionRules } from './indexes.ts';
@@ -123,7 +124,7 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
   const { name, rules, isMoving } = opened;
   const { refuse } = call;
   const { readRow, lineOf, setLine, copy } = call.runtime;
-  const { hasIndexes, isOld } = rules;
+  const { hasIndexes, isOld, bigints } = rules;
   const { keyOf } = rules.ids;
   const { exact } = shortcutsOf(opened);
   let isReadCurrent = false;
@@ -167,9 +168,10 @@ function collectionWriter(call: RunningCall, opened: OpenedCollection) {
     return parseAndStore(id, keyOf(id), given);
   };
   const parseAndStore = (id: string, key: string, given: unknown): unknown => {
-    const row = rules.parse(key, given, () => storedRow(call, opened, key));
+    const json = bigints === null ? given : toStored(given, bigints);
+    const row = rules.parse(key, json, () => storedRow(call, opened, key));
     store(id, key, row);
-    return row;
+    return bigints === null ? row : fromStored(row, bigints);
   };
   const method = <Rest>(count: 1 | 2, own: string, use: (id: string, rest: Rest) => unknown) =>
     taking(count, `db.${name}.${own}`, takingIds(opened, use));
@@ -211,9 +213,13 @@ export function settingsRules(
   refuse: Refuser,
   values: ValueFunctions,
 ): { readonly read: (row: unknown) => unknown; readonly write: StoredValues['write'] } {
-  const { read, write } = settingsValues(data, values);
+  const { read, write, bigints } = settingsValues(data, values);
   const missing = (text: string): never => refuse('no-settings', text);
-  return { read: (row) => data.settings && read(row ?? {}, 'settings', missing), write };
+  const readJson = (row: unknown) => data.settings && read(row ?? {}, 'settings', missing);
+  return {
+    read: bigints === null ? readJson : (row) => fromStored(readJson(row), bigints),
+    write: (given, ...rest) => write(toStored(given, bigints), ...rest),
+  };
 }
 
 function settingsOf(call: RunningCall, data: DataDeclaration) {

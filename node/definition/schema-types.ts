@@ -4,6 +4,7 @@
  * This only saves fuel, because running a schema on every row that is read would use up a call's limit. The
  * check says no to whatever it does not know, and `stored.ts` then runs the schema.
  */
+import { isStoredBigint } from './bigints.ts';
 import { isRecord } from './checks.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
@@ -115,6 +116,8 @@ export function typeCheckOf(
       case 'number':
       case 'boolean':
         return (value) => typeof value === type;
+      case 'bigint':
+        return isStoredBigint;
       case 'null':
         return (value) => value === null;
       case 'any':

@@ -1,4 +1,5 @@
 /** Describes the values of a schema of Valibot or Zod as plain data, without its limits and refinements. */
+import { type BigintPlaces, isStoredBigint, toStored } from './bigints.ts';
 import { isRecord } from './checks.ts';
 import { keepsType, partsOf, schemaCountMax } from './schema-types.ts';
 import { probe } from './schemas.ts';
@@ -10,7 +11,7 @@ export type ValueShape = {
   readonly optional?: true;
   readonly default?: unknown;
 } & (
-  | { readonly type: 'unknown' | 'string' | 'number' | 'boolean' }
+  | { readonly type: 'unknown' | 'string' | 'number' | 'bigint' | 'boolean' }
   | { readonly type: 'enum'; readonly values: readonly unknown[] }
   | { readonly type: 'array'; readonly item: ValueShape }
   | { readonly type: 'tuple'; readonly items: readonly ValueShape[] }
@@ -64,6 +65,7 @@ function requiredShape(
   switch (type) {
     case 'string':
     case 'number':
+    case 'bigint':
     case 'boolean':
       return { type };
     case 'null':
@@ -72,7 +74,9 @@ function requiredShape(
     case 'picklist':
     case 'enum': {
       const values = [...(Object(schema)._zod?.values ?? parts.options ?? [parts.literal])];
-      return { type: 'enum', values };
+      const others = values.filter((one) => typeof one !== 'bigint');
+      if (others.length === values.length) return { type: 'enum', values };
+      return { type: 'union', options: [{ type: 'bigint' }, { type: 'enum', values: others }] };
     }
     case 'nullable':
     case 'nullish':
@@ -101,27 +105,38 @@ function requiredShape(
   }
 }
 
-/** Empty if the schema needs a value. */
-function omissionOf(schema: StandardSchema): Pick<ValueShape, 'optional' | 'default'> {
+/** Empty if the schema needs a value. A default has its stored form. */
+function omissionOf(
+  schema: StandardSchema,
+  shape: ValueShape,
+): Pick<ValueShape, 'optional' | 'default'> {
   const { type, default: given } = partsOf(schema);
   const result = type === 'exact_optional' ? { value: given } : probe(schema, undefined);
   if (result === null || result.issues !== undefined) return {};
-  const isJson = !['undefined', 'function', 'bigint'].includes(typeof result.value);
-  return { optional: true, ...(isJson && { default: result.value }) };
+  const value = toStored(result.value, placesIn([shape]));
+  const isJson = !['undefined', 'function', 'bigint'].includes(typeof value);
+  return { optional: true, ...(isJson && { default: value }) };
 }
 
 /** Where a schema contains itself, and beyond `schemaCountMax` schemas, the shape is `unknown`. */
-export function shapeOf(outermost: StandardSchema, side: SchemaSide = 'output'): ValueShape {
+export const shapeOf = (schema: StandardSchema, side: SchemaSide = 'output'): ValueShape =>
+  walkedShape(schema, side, omissionOf);
+
+function walkedShape(
+  outermost: StandardSchema,
+  side: SchemaSide,
+  omission?: typeof omissionOf,
+): ValueShape {
   const enclosing = new Set<unknown>();
   let count = 0;
   const inner = (schema: StandardSchema): ValueShape => {
     const identity = partsOf(schema).getter ?? schema;
     if (enclosing.has(identity) || ++count > schemaCountMax)
-      return { ...unknownShape, ...omissionOf(schema) };
+      return { ...unknownShape, ...omission?.(schema, unknownShape) };
     enclosing.add(identity);
     const { optional: _, default: __, ...shape } = requiredShape(schema, side, inner);
     enclosing.delete(identity);
-    return { ...shape, ...omissionOf(schema) };
+    return { ...shape, ...omission?.(schema, shape) };
   };
   return inner(outermost);
 }
@@ -132,6 +147,45 @@ export function innerShape(shape: ValueShape | undefined, at: string): ValueShap
     return Object.hasOwn(shape.fields, at) ? shape.fields[at] : shape.rest;
   if (shape?.type === 'tuple') return shape.items[Number(at)];
   return shape?.type === 'array' ? shape.item : undefined;
+}
+
+const optionsOf = (shape: ValueShape): readonly ValueShape[] =>
+  shape.type === 'union' ? shape.options.flatMap(optionsOf) : [shape];
+
+/** The places at which any of the shapes has a `bigint`. */
+export function placesIn(shapes: readonly (ValueShape | undefined)[]): BigintPlaces | null {
+  const options = shapes.flatMap((one) => (one === undefined ? [] : optionsOf(one)));
+  if (options.length === 0) return null;
+  const rest = placesIn(options.map((one) => Object(one).item ?? Object(one).rest));
+  const names = options.flatMap((one) =>
+    Object.keys(Object(one).fields ?? Object(one).items ?? {}),
+  );
+  const fields = new Map<string, BigintPlaces | null>();
+  for (const name of new Set(names)) {
+    const inner = placesIn(options.map((one) => innerShape(one, name)));
+    if (inner !== null || rest !== null) fields.set(name, inner);
+  }
+  if (!options.some(({ type }) => type === 'bigint'))
+    return fields.size === 0 && rest === null ? null : { here: null, fields, rest };
+  const isMixed = options.some((one) =>
+    one.type === 'enum'
+      ? one.values.some((value) => value !== null)
+      : /^(string|number|unknown)$/.test(one.type),
+  );
+  return { here: isMixed ? 'mixed' : 'alone', fields, rest };
+}
+
+const knownPlaces = new WeakMap<StandardSchema, BigintPlaces | null>();
+
+/** The places at which a schema accepts or returns a `bigint`. It runs no schema. */
+export function placesOf(schema: StandardSchema | undefined): BigintPlaces | null {
+  if (schema === undefined) return null;
+  if (!knownPlaces.has(schema))
+    knownPlaces.set(
+      schema,
+      placesIn([walkedShape(schema, 'input'), walkedShape(schema, 'output')]),
+    );
+  return knownPlaces.get(schema)!;
 }
 
 function fits(value: unknown, shape: ValueShape | undefined, isExact: boolean): boolean {
@@ -146,6 +200,8 @@ function fits(value: unknown, shape: ValueShape | undefined, isExact: boolean): 
     case 'number':
     case 'boolean':
       return typeof value === shape.type;
+    case 'bigint':
+      return isStoredBigint(value);
     case 'enum':
       return shape.values.includes(value);
     case 'union':

@@ -3,11 +3,14 @@
  *
  * A schema sees a stored value again at each write, and may have changed since the value was stored. So it may
  * add defaults to a stored value, but must not change it, and the fields that it does not know stay.
+ * All values here are JSON. Only the schema sees a `bigint` in place of its stored form.
  */
-import { isRecord } from './checks.ts';
+import { type BigintPlaces, fromStored, toStored } from './bigints.ts';
+import { isPlain, isRecord } from './checks.ts';
 import { patternsOf, type SchemaPatterns, type ValuePattern } from './patterns.ts';
 import { partsOf, type TypeCheck, typeCheckOf } from './schema-types.ts';
-import { issueText, probe, schemaRunOf } from './schemas.ts';
+import { issueText, probe, type SchemaRun, schemaRunOf } from './schemas.ts';
+import { placesOf } from './shapes.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
 /** A value as a table would store it, or null if it cannot. A client, which only reads, always says null. */
@@ -23,9 +26,6 @@ export type ValueFunctions = {
 };
 
 type FieldPath = readonly (string | number)[];
-
-const isPlain = (value: unknown): value is Record<string, unknown> =>
-  isRecord(value) && [Object.prototype, null].includes(Object.getPrototypeOf(value));
 
 const fieldOf = (record: Record<string, unknown>, name: string | number): unknown =>
   Object.hasOwn(record, name) ? record[name] : undefined;
@@ -104,6 +104,7 @@ function undeclaredField(schema: StandardSchema, value: unknown): FieldPath | nu
 
 export type StoredValues = {
   readonly patterns: SchemaPatterns;
+  readonly bigints: BigintPlaces | null;
   /** Like `sorted`, but in compiled code if a table could store the value. */
   readonly sortedCopy: (value: unknown) => unknown;
   /** Returns a stored value with its defaults, and never changes its argument. */
@@ -127,6 +128,14 @@ function sharedTypeCheck(schema: StandardSchema): TypeCheck {
   return knownChecks.get(schema)!;
 }
 
+function onStoredForm(run: SchemaRun, bigints: BigintPlaces | null): SchemaRun {
+  if (bigints === null) return run;
+  return (value) => {
+    const result = run(fromStored(value, bigints));
+    return result.issues === undefined ? { value: toStored(result.value, bigints) } : result;
+  };
+}
+
 /** @param subject - The name of the collection, or `settings`. */
 export function storedValues(
   schema: StandardSchema | undefined,
@@ -134,7 +143,8 @@ export function storedValues(
   { storedText: textOf, parseStored, matches, copy }: ValueFunctions,
 ): StoredValues {
   const patterns = patternsOf(schema);
-  const run = schemaRunOf(schema, subject);
+  const bigints = placesOf(schema);
+  const run = onStoredForm(schemaRunOf(schema, subject), bigints);
   const hasType = schema === undefined ? () => false : sharedTypeCheck(schema);
   const changeText = (key: string, path: FieldPath): string =>
     `the schema would change the stored value of ${[key, ...path].join('.')}`;
@@ -233,5 +243,5 @@ export function storedValues(
     return text === null ? sorted(value) : parseStored(text);
   };
 
-  return { patterns, sortedCopy, read, write, unknownField };
+  return { patterns, bigints, sortedCopy, read, write, unknownField };
 }

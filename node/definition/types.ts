@@ -19,13 +19,13 @@ export type StandardSchema<Input = unknown, Output = Input> = {
 export type SchemaInput<S> = S extends StandardSchema<infer Input, unknown> ? Input : undefined;
 export type SchemaOutput<S> = S extends StandardSchema<unknown, infer Output> ? Output : undefined;
 
-export type IndexGroup = string | number | boolean;
-export type IndexSortValue = string | number;
+export type IndexGroup = string | number | bigint | boolean;
+export type IndexSortValue = string | number | bigint;
 type RowFunction<Row, Id, Result> = (row: Row, id: Id) => Result | null | undefined;
 
 export type IndexFunctions<Row, Id = string> = {
   readonly group?: RowFunction<Row, Id, IndexGroup>;
-  readonly sort?: RowFunction<Row, Id, string> | RowFunction<Row, Id, number>;
+  readonly sort?: RowFunction<Row, Id, string> | RowFunction<Row, Id, number | bigint>;
   /** No two rows can have the same group, or with `sort` the same group and sort value. */
   readonly unique?: boolean;
 };

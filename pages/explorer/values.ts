@@ -29,6 +29,8 @@ export function exampleOf(shape: ValueShape): unknown {
       return '';
     case 'number':
       return 0;
+    case 'bigint':
+      return { $bigint: '0' };
     case 'boolean':
       return false;
     case 'enum':

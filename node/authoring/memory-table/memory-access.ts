@@ -33,6 +33,7 @@ import { beforeWrite } from '../../client/typed/calls.ts';
 import { beforeDeployment, scanGone } from '../../client/typed/errors.ts';
 import type { OutlinedSandbox } from '../../client/typed/outline.ts';
 import { readRows } from '../../client/typed/reads.ts';
+import { replyIn } from '../../definition/bigints.ts';
 import { demand } from '../../definition/checks.ts';
 import { separator } from '../../definition/keys.ts';
 import { definitionRuntime, isDefinitionProgram } from '../../program/kind.ts';
@@ -289,7 +290,7 @@ async function outcomeIn(opened: OpenedVersion, request: SignedRequest): Promise
   const [marker] = await readRows(opened, [markerKey]);
   const found = { markerKey, version: opened.version, proof: new Uint8Array() };
   const used = readSignedReply(marker);
-  if (used?.status === 'done') return { ...found, status: 'done', reply: Object(marker).reply };
+  if (used?.status === 'done') return { ...found, status: 'done', reply: replyIn(Object(marker)) };
   if (used !== null) return { ...found, status: used.status, reason: used.reason };
   const lateMs = opened.timeMs - request.message.signed.deadlineMs;
   const reason = 'the request has no marker';

@@ -1,5 +1,6 @@
 /** Runs a query, a bulk operation or an import for `table call`, and prints its result. */
 
+import { parseJson } from '../../../protocol/json.ts';
 import { counted, plainText } from '../../base/text.ts';
 import type { AppliedBatch } from '../../client/tables/batches/result.ts';
 import type { BulkCallOptions, TableAccess } from '../../client/typed/access.ts';
@@ -9,6 +10,7 @@ import { sendRows } from '../../client/typed/import/import.ts';
 import { prepareImport } from '../../client/typed/import/prepare.ts';
 import { networkAccess } from '../../client/typed/network.ts';
 import { askProgram } from '../../client/typed/reads.ts';
+import { storedJson } from '../../definition/bigints.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OptionValues } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
@@ -47,7 +49,8 @@ async function callQuery({ context, access, opened, operation, input, at }: Oper
     throw new TableError(error.code, error.message);
   });
   context.output.note(`version ${answer.version}, at ${new Date(answer.timeMs).toISOString()}`);
-  printResult(context, answer, [JSON.stringify(answer.value)]);
+  const text = storedJson(answer.value);
+  printResult(context, { ...answer, value: parseJson(text) }, [text]);
 }
 
 function withProgress<T>(

@@ -1,5 +1,6 @@
 /** Runs a transaction for `table call`, with an id or a ticket, and prints its outcome. */
 
+import { parseJson } from '../../../protocol/json.ts';
 import { shellWord, withoutControls } from '../../base/text.ts';
 import { batchName } from '../../client/tables/batches/tickets.ts';
 import type { CallTicket } from '../../client/tables/calls/network.ts';
@@ -13,6 +14,7 @@ import {
 } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { provableCalls } from '../../client/typed/provable-calls.ts';
+import { storedJson } from '../../definition/bigints.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
 import { catalogued } from '../connection/transaction.ts';
 import type { Context } from '../frame/command.ts';
@@ -126,5 +128,6 @@ async function printOutcome(
     throw new RefusalError(operation, { ...outcome, reason: withoutControls(outcome.reason) });
   }
   if (!outcome.repeated) output.note(`version ${outcome.version}`);
-  printResult(context, outcome, [JSON.stringify(outcome.reply)]);
+  const text = storedJson(outcome.reply);
+  printResult(context, { ...outcome, reply: parseJson(text) }, [text]);
 }

@@ -1,6 +1,7 @@
 /** The command `table call`: its options, and which kind of operation takes each of them. */
 
 import { nearestWord, plainText } from '../../base/text.ts';
+import { type BigintPlaces, fromDigits } from '../../definition/bigints.ts';
 import { DefinitionMistake } from '../../definition/checks.ts';
 import { priceLimit } from '../account/keys.ts';
 import { maxAge } from '../connection/connect.ts';
@@ -87,6 +88,13 @@ function checkedKind(
   return kind as CallKind;
 }
 
+/** Parses an input again, because the first time has rounded its large numbers. */
+function exactInput(text: string, places: BigintPlaces): unknown {
+  const exact = (_: string, value: unknown, { source = '' }: { source?: string } = {}): unknown =>
+    /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value;
+  return fromDigits(JSON.parse(text, exact), places);
+}
+
 export const tableCall = defineCommand({
   name: 'table call',
   summary: 'Run a query, a transaction, a bulk operation or an import of a table’s definition.',
@@ -107,7 +115,7 @@ export const tableCall = defineCommand({
   writes: async (context, { id, dataDir }) =>
     id !== undefined || !(await (await ticketsOf(context, dataDir)).isEmpty()),
   run: async (context, values) => {
-    const input = parseJsonArgument('the input', values.input);
+    let input = parseJsonArgument('the input', values.input);
     if ((values.id === undefined) !== (values.createdMs === undefined))
       throw usageError(
         '--id and --created-ms must be given together',
@@ -126,10 +134,13 @@ export const tableCall = defineCommand({
         const address = namedTable(reading, table);
         // An old version could be of an earlier table at this address, whose tickets have other names.
         const opened = await openDefinition(reading, address, {});
-        const { operations } =
+        const { operations, shapes } =
           (await opened.carriedOutline()) ??
           (await (await import('../../client/typed/outline.ts')).outlineIn(opened));
         const kind = checkedKind(operations, values);
+        const { placesIn } = await import('../../definition/shapes.ts');
+        const places = placesIn([shapes?.inputs[values.operation]]);
+        if (places !== null && values.input !== undefined) input = exactInput(values.input, places);
         // Only the table knows whether the operation writes, and so whether it needs the user's key.
         const session = kind === 'query' ? reading : await writingSession();
         const hasTicket = kind === 'bulk' || kind === 'transaction';

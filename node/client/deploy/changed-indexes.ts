@@ -5,6 +5,7 @@
  * A writer can store the first row that shows a change after the survey. So both programs also compute the entries
  * of *probes*, which are variations of stored rows and examples of the schema.
  */
+import { everywhere, toStored } from '../../definition/bigints.ts';
 import { isRecord } from '../../definition/checks.ts';
 import type { RowFindings } from '../../definition/inspect.ts';
 import { collectionOfKey } from '../../definition/moves.ts';
@@ -26,6 +27,8 @@ function exampleOf(shape: ValueShape, number: number): unknown {
   switch (shape.type) {
     case 'number':
       return number;
+    case 'bigint':
+      return toStored(BigInt(number) * pick([1n, -1n, 10n ** 20n]), everywhere);
     case 'boolean':
       return pick([false, true]);
     case 'enum':

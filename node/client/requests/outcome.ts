@@ -10,6 +10,7 @@ import { parseJson } from '../../../protocol/json.ts';
 import { orderKeys, orderStore } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { poll } from '../../base/async.ts';
+import { replyIn } from '../../definition/bigints.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import { anyAge } from '../http/proved.ts';
 import { retryWhileDown } from '../http/retry.ts';
@@ -119,10 +120,10 @@ async function followMarker<Reply>(
 }
 
 function outcomeIn<Reply>(marker: string) {
-  const { reply = null, refused, failed } = Object(parseJson(marker));
+  const { reply = null, hasBigints, refused, failed } = Object(parseJson(marker));
   if (refused !== undefined) return { status: 'refused', reason: `${refused}` } as const;
   if (failed !== undefined) return { status: 'failed', reason: `${failed}` } as const;
-  return { status: 'done', reply: reply as Reply } as const;
+  return { status: 'done', reply: replyIn({ reply, hasBigints }) as Reply } as const;
 }
 
 /** A version that has the writes of every group that began by the deadline. Null while none is proved. */

@@ -1,5 +1,6 @@
 /** Sends transactions and signed calls, and gives both the same kind of outcome. */
 
+import { replyIn } from '../../definition/bigints.ts';
 import { checkFields, checkSurplus, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
 import { readRefusal, refusalText } from '../../definition/refusals.ts';
@@ -80,7 +81,7 @@ async function send(
   const text = sent.refusal ?? request?.reason ?? null;
   const repeated = (sent.reply as CallReply | null)?.repeated === true;
   if (text === null)
-    return { ok: true, reply: (sent.reply as CallReply).reply, version, repeated, prove };
+    return { ok: true, reply: replyIn(sent.reply as CallReply), version, repeated, prove };
   const isFinal = !isRepeatable || request !== undefined;
   if ((request?.status ?? cause) !== 'refused')
     throw writeError(callFailed(line.key, text, sent.source), !isFinal);

@@ -6,8 +6,10 @@
  * The other files here therefore work by name, and also serve the command line.
  * They reach the table through `access.ts`, which `network.ts` and the table in memory implement.
  */
+import { storedJson, toStored } from '../../definition/bigints.ts';
 import { demand, taking } from '../../definition/checks.ts';
 import { probe } from '../../definition/schemas.ts';
+import { placesOf } from '../../definition/shapes.ts';
 import type {
   DataDeclaration,
   StandardSchema,
@@ -18,6 +20,7 @@ import type { OutcomeOptions } from '../requests/outcome.ts';
 import type { SignedRequest } from '../requests/request.ts';
 import { checkCall, type TablesOptions } from '../tables/options.ts';
 import type { WriteDeadline } from '../tables/order/deadline.ts';
+import { writeError } from '../tables/order/outcome.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
 import {
   namedTable,
@@ -64,9 +67,7 @@ function checkNullInput(name: string, schema: StandardSchema): void {
   const ofNull = Object(probe(schema, null)).value;
   const omitted = Object(probe(schema, undefined)).value;
   const isAmbiguous =
-    ofNull !== undefined &&
-    omitted !== undefined &&
-    JSON.stringify(ofNull) !== JSON.stringify(omitted);
+    ofNull !== undefined && omitted !== undefined && storedJson(ofNull) !== storedJson(omitted);
   demand(
     !isAmbiguous,
     `a signed call cannot tell null from an omitted input: put the input of ${name} into an object`,
@@ -80,7 +81,7 @@ function signedMethod(
 ): object {
   const sign = async (input: unknown, options?: Partial<SigningOptions>) => {
     if (input === null && schema !== undefined) checkNullInput(name, schema);
-    return signCall(access, name, input, options);
+    return signCall(access, name, toStored(input, placesOf(schema)), options);
   };
   const attempt = async (
     input: unknown,
@@ -96,6 +97,20 @@ function signedMethod(
   });
 }
 
+/** Converts the input of a write without waiting, so that calls keep their order. */
+function storing<Options, Result>(
+  stored: (input: unknown) => unknown,
+  write: (input: unknown, options?: Options) => Promise<Result>,
+): typeof write {
+  return (input, options) => {
+    try {
+      return write(stored(input), options);
+    } catch (error) {
+      return Promise.reject(writeError(error, false));
+    }
+  };
+}
+
 function methodOf(
   { rows }: DataDeclaration,
   live: WatchRead,
@@ -103,19 +118,20 @@ function methodOf(
   name: string,
   { kind, input }: TableOperation,
 ): object {
+  const stored = (given: unknown): unknown => toStored(given, placesOf(input));
   switch (kind) {
     case 'scan':
     case 'transaction':
-      return refusable(name, attemptTransaction.bind(null, access, name));
+      return refusable(name, storing(stored, attemptTransaction.bind(null, access, name)));
     case 'signed':
       return signedMethod(access, name, input);
     case 'query': {
       const ask = (query: unknown, recency?: TableReadOptions) =>
-        askProgram(access, { key: name, message: { query } }, recency, rows);
-      return Object.assign(takingAtMost(2, name, ask), queryWatchers(live, name, rows));
+        askProgram(access, { key: name, message: { query: stored(query) } }, recency, rows);
+      return Object.assign(takingAtMost(2, name, ask), queryWatchers(live, name, rows, stored));
     }
     case 'bulk':
-      return takingAtMost(2, name, runBulkOperation.bind(null, access, name));
+      return takingAtMost(2, name, storing(stored, runBulkOperation.bind(null, access, name)));
     case 'import':
       return takingAtMost(2, name, importRows.bind(null, access, name));
   }

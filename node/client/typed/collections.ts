@@ -1,6 +1,7 @@
 /** Reads the rows and indexes of a collection, and counters, with the same rules as the program. */
 import { compareBytes, utf8 } from '../../../protocol/bytes.ts';
 import { textAt } from '../../../protocol/table/row.ts';
+import { fromStored } from '../../definition/bigints.ts';
 import { demand, taking } from '../../definition/checks.ts';
 import { checkedCount } from '../../definition/counters.ts';
 import { groupPrefix, isStorable, rowKey } from '../../definition/keys.ts';
@@ -113,7 +114,7 @@ function rowReaderOf(data: DataDeclaration, name: string, idAt: (key: string) =>
             `${key} lacks the field ${field}, which the table's program may have renamed, removed or given another default; ${definitionAdvice}`,
           );
       }
-      return value;
+      return fromStored(value, values.bigints);
     };
   };
 }

@@ -1,10 +1,11 @@
 /** Reads the events of a stream from a cursor, with proofs that none is left out. */
 import { wait } from '../../base/async.ts';
+import { fromStored } from '../../definition/bigints.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import { type EventRow, emptyStream, type StreamBounds } from '../../definition/events.ts';
 import { eventKey, streamKey } from '../../definition/keys.ts';
 import type { KeyedValue } from '../../definition/list.ts';
-import { isReadable, type ValueShape } from '../../definition/shapes.ts';
+import { isReadable, placesOf, type ValueShape } from '../../definition/shapes.ts';
 import type { StandardSchema } from '../../definition/types.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { ReadableVersion, ReadPoint, RecencyOptions, TableAccess } from './access.ts';
@@ -134,7 +135,10 @@ export async function readEvents(
     throw undeclared('stream', name);
   for (const [at, { value, cursor }] of events.entries()) {
     const flaw = adaptEvent(value, ownShape(schema), streams?.[name]);
-    if (flaw === null) continue;
+    if (flaw === null) {
+      events[at] = { ...events[at]!, value: fromStored(value, placesOf(schema)) };
+      continue;
+    }
     if (at > 0)
       return {
         ...page,

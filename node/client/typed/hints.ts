@@ -1,4 +1,6 @@
 /** Adds the hint of its operation to each call that a typed client sends. */
+import { fromStored } from '../../definition/bigints.ts';
+import { placesOf } from '../../definition/shapes.ts';
 import type { TableDefinition } from '../../definition/types.ts';
 import type { TableMessage } from '../../verifier/tables/batch.ts';
 import type { WriterSendOptions } from '../tables/write-types.ts';
@@ -14,7 +16,8 @@ function hintOf(operations: Operations, { key, message }: TableMessage): WriterS
   try {
     // The function gets a copy, so that it cannot change what is sent.
     const text: string | undefined = signed?.body ?? JSON.stringify(input);
-    const hint = compute(text === undefined ? undefined : JSON.parse(text));
+    const copy = text === undefined ? undefined : JSON.parse(text);
+    const hint = compute(fromStored(copy, placesOf(operations[key]!.input)));
     if (hint instanceof Promise) hint.catch(() => {});
     return typeof hint === 'string' || typeof hint === 'number' ? hint : null;
   } catch {

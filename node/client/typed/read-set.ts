@@ -2,6 +2,7 @@
 import type { PathSpan } from '../../../protocol/table/trie/path.ts';
 import { pathQuery, type TrieQuery, type TrieView } from '../../../protocol/table/trie/view.ts';
 import { queryOfSpan, spanDigest, type WatchedSpan } from '../../api-schema/watched-spans.ts';
+import { storedJson } from '../../definition/bigints.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
 
@@ -76,7 +77,7 @@ export async function recordRead(
   const view = await opened.open(queries);
   return {
     outcome,
-    text: JSON.stringify([outcome.value, outcome.error?.message]),
+    text: storedJson([outcome.value, outcome.error?.message]),
     spans: await withDigests(opened, distinctSpans(queries.map((one) => spanRead(view, one)))),
     programId: opened.programId,
   };

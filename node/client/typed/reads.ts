@@ -12,6 +12,7 @@ import { valueOfLine } from '../../../protocol/table/trie/overlay.ts';
 import { triePathOf } from '../../../protocol/table/trie/path.ts';
 import { pathQuery, type TrieQuery } from '../../../protocol/table/trie/view.ts';
 import type { HostRows, TransactOutcome } from '../../base/interfaces.ts';
+import { replyIn } from '../../definition/bigints.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { CallReply } from '../../definition/ids.ts';
 import { separator } from '../../definition/keys.ts';
@@ -195,7 +196,7 @@ async function runTask(
 function replyOf(key: string, { result, notes }: FinishedRun, at = 0): unknown {
   if (result.end !== 'done') throw callFailed(key, 'it reads too many rows', null);
   const outcome = parseOutcome(result.outcomes[at]!);
-  if (outcome.cause === null) return (outcome.reply as CallReply).reply;
+  if (outcome.cause === null) return replyIn(outcome.reply as CallReply);
   if (outcome.cause === 'refused') throw new RefusalError(key, readRefusal(outcome.reason));
   throw callFailed(key, outcome.reason, notes[at]!.source);
 }

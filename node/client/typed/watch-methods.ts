@@ -9,10 +9,15 @@ import { askProgram } from './reads.ts';
 
 type WatchedList = ListOptions & LiveOptions;
 
-export function queryWatchers(live: WatchRead, key: string, rows: DataDeclaration['rows']): object {
+export function queryWatchers(
+  live: WatchRead,
+  key: string,
+  rows: DataDeclaration['rows'],
+  stored: (input: unknown) => unknown,
+): object {
   const watch = (query: unknown, options?: LiveOptions) => {
     // A copy, because the caller may change its object before the next run.
-    const message = JSON.parse(checkedValue({ query }, key, null));
+    const message = JSON.parse(checkedValue({ query: stored(query) }, key, null));
     const read = async (access: TableAccess) =>
       (await askProgram(access, { key, message }, {}, rows)).value;
     return live(read, options, { seesTime: true });

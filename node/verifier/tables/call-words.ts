@@ -51,8 +51,8 @@ export function callWords(
   const sent = origin === null ? parseJson(message) : withoutOrigin(parseJson(message), origin);
   const answer = reply === null ? {} : parseJson(reply);
   if (!isObject(sent) || !isObject(answer)) return null;
-  const { repeated, ...end } = answer;
-  if (repeated !== undefined && repeated !== true) return null;
+  const { repeated, hasBigints, ...end } = answer;
+  if ([repeated, hasBigints].some((flag) => flag !== undefined && flag !== true)) return null;
   const common = { operation: key, result: textOf(end.reply), repeated: repeated === true };
   if (has(sent, 'signed') && isObject(sent.signed)) {
     const { body, ...rest } = sent.signed;

@@ -11,6 +11,7 @@ import {
 import { importRows } from '../../../node/client/typed/import/import.ts';
 import { networkAccess } from '../../../node/client/typed/network.ts';
 import { askProgram } from '../../../node/client/typed/reads.ts';
+import { everywhere, fromStored, storedJson } from '../../../node/definition/bigints.ts';
 import type { DefinitionOutline } from '../../../node/definition/outline.ts';
 import type { OperationKind } from '../../../node/definition/types.ts';
 import { TableError } from '../../../node/verifier/tables/error.ts';
@@ -48,14 +49,15 @@ export async function runOperation(
   switch (kind) {
     case 'query': {
       const { value, version } = await askProgram(access, { key: name, message: { query: input } });
-      return { reply: value, version };
+      return { reply: JSON.parse(storedJson(value)), version };
     }
     case 'bulk':
       return { reply: null, version: (await runBulkOperation(access, name, input)).version };
     case 'import': {
       if (!Array.isArray(input) || !input.every((row) => typeof row?.id === 'string'))
         throw new TableError('USAGE', 'an import takes a list such as [{"id": "a", "value": {}}]');
-      const { imported, version } = await importRows(access, name, input);
+      const rows = fromStored(input, everywhere) as typeof input;
+      const { imported, version } = await importRows(access, name, rows);
       return { reply: { imported }, version };
     }
     case 'transaction':
@@ -66,7 +68,10 @@ export async function runOperation(
       const outcome = await (kind === 'signed'
         ? submitRequest(access, await signCall(access, name, input, { signer }))
         : attemptTransaction(access, name, input));
-      return { reply: replyOrThrow(name, outcome), version: outcome.version };
+      return {
+        reply: JSON.parse(storedJson(replyOrThrow(name, outcome))),
+        version: outcome.version,
+      };
     }
   }
 }

@@ -57,6 +57,16 @@ function write(...parts) {
   if (log.length < shownLengthMax) log += `${parts.map(sentenceOf).join(' ')}\n`;
 }
 
+/** For a reply that is not JSON. A definition can convert its bigints, and any other flaw is reported. */
+function replyOf(value, flaw, limits) {
+  const convert = flaw.what === 'a bigint' && transact[Symbol.for('anwansi:bigints')];
+  if (!convert) throw new TypeError(`a reply cannot have ${flaw}`);
+  return { reply: checkedText(convert(value), 'a reply', limits), hasBigints: true };
+}
+
+/** Adds the first field to the JSON of a definition's reply, or of a marker. */
+const markedText = (text) => `{"hasBigints":true,${text.slice(1)}`;
+
 /**
  * Decides the outcome of a handler: `{ reply }` as JSON, `{ refused }` or `{ failed }`. The program cannot
  * undo a promise, a refusal or the use of a missing API by catching an exception.
@@ -64,8 +74,14 @@ function write(...parts) {
 function outcomeOf(handle, limits) {
   let outcome;
   try {
-    // Getters in the reply are the author's code too, so they run before the checks.
-    outcome = { reply: checkedText(handle() ?? null, 'a reply', limits) };
+    const value = handle() ?? null;
+    try {
+      // Getters in the reply are the author's code too, so they run before the checks.
+      outcome = { reply: textOf(value, limits) };
+    } catch (thrown) {
+      if (!(thrown instanceof Flaw)) throw thrown;
+      outcome = replyOf(value, thrown, limits);
+    }
   } catch (thrown) {
     outcome = { thrown };
   }
@@ -124,8 +140,12 @@ function unsuccessfulMarker(signer, refused, failed) {
 
 /** Runs a request's handler. Unless that returns, only the writes `before` it remain. Returns the marker's text. */
 function attempt(signer, handle, before, isSweeping) {
-  const { reply, refused, failed } = settled(outcomeOf(handle, forMarker), isSweeping);
-  if (reply !== undefined) return `{"reply":${reply},"signer":"${signer}"}`;
+  const outcome = outcomeOf(handle, forMarker);
+  const { reply, refused, failed } = settled(outcome, isSweeping);
+  if (reply !== undefined) {
+    const marker = `{"reply":${reply},"signer":"${signer}"}`;
+    return outcome.hasBigints ? markedText(marker) : marker;
+  }
   if (failed !== undefined && ending !== null) write(failureOf(kit, ending, true));
   updates.clear();
   hiddenLines.length = 0;
@@ -203,7 +223,8 @@ function run(text) {
   const outcome = outcomeOf(handleInput);
   if (finalOutput !== null) return finalOutput;
   const { reply, refused, failed } = settled(outcome, false);
-  if (reply !== undefined) return successOf(reply, refusalOf);
+  if (reply !== undefined)
+    return successOf(outcome.hasBigints ? markedText(reply) : reply, refusalOf);
   return refused === undefined ? `?${stringify(failed)}\n` : refusalOf(refused);
 }
 

@@ -25,7 +25,7 @@ export function hasSignedRequest(json: string): boolean {
 /** Null unless the reply has exactly the form that `runSigned` gives it. */
 export function readSignedReply(value: unknown): SignedOutcome | null {
   if (typeof value !== 'object' || value === null) return null;
-  const { signer, repeated, ...rest } = value as Readonly<Record<string, unknown>>;
+  const { signer, repeated, hasBigints: _, ...rest } = value as Readonly<Record<string, unknown>>;
   if (typeof signer !== 'string' || !/^[\da-f]{64}$/.test(signer)) return null;
   const [only, other] = Object.entries(rest);
   if (only === undefined || other !== undefined) return null;

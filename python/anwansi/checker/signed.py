@@ -22,7 +22,7 @@ def signed_outcome(message: str, reply: Any) -> SignedOutcome | None:
     """Z145. `message` is the message or its line, in canonical form."""
     if type(reply) is not dict or not re.search(r'[{,]"signed":\{', message):
         return None
-    signer, names = reply.get('signer'), reply.keys() - {'signer', 'repeated'}
+    signer, names = reply.get('signer'), reply.keys() - {'signer', 'repeated', 'hasBigints'}
     if type(signer) is not str or not re.fullmatch('[0-9a-f]{64}', signer) or len(names) != 1:
         return None
     name, = names

@@ -1,9 +1,10 @@
 /** Matches the columns of a file with the fields of a schema, whatever their case. */
+import type { BigintPlaces } from '../../../definition/bigints.ts';
 import { isRecord } from '../../../definition/checks.ts';
 import { nameKey } from '../../../engines/reader/column-names.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import type { TriedSample } from './choose.ts';
-import type { ImportColumn } from './readings.ts';
+import { type Conversion, type ImportColumn, toBigints } from './readings.ts';
 
 /** The fields that the schema has asked for or added. For a program without shapes, no others are known. */
 export function fieldsShownBy({ rows }: TriedSample): string[] {
@@ -13,6 +14,14 @@ export function fieldsShownBy({ rows }: TriedSample): string[] {
     const names = asked === undefined ? Object.keys(stored) : [asked];
     return names.filter((name) => !Object.hasOwn(Object(given), name));
   });
+}
+
+/** Any other field could take the stored form of a `bigint` for an ordinary object. */
+export function bigintConversions(bigints: BigintPlaces | null, column: string): Conversion[] {
+  const [, named] =
+    [...(bigints?.fields ?? [])].find(([one]) => nameKey(one) === nameKey(column)) ?? [];
+  const places = named === undefined ? bigints?.rest : named;
+  return places ? [toBigints(places)] : [];
 }
 
 /**

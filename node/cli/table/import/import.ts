@@ -37,7 +37,7 @@ import {
   type TriedSample,
   withReading,
 } from './choose.ts';
-import { fieldsShownBy, matchFields } from './fields.ts';
+import { bigintConversions, fieldsShownBy, matchFields } from './fields.ts';
 import { firstChoice, type ImportColumn, keyColumn } from './readings.ts';
 import { type ImportSource, openSource, readOnce } from './source.ts';
 import { type Survey, survey } from './survey.ts';
@@ -150,7 +150,9 @@ async function fittedRows(file: SurveyedFile, trial: Trial): Promise<() => Strea
   for (const name of names)
     columns.set(
       name,
-      keyNames.includes(name) ? keyColumn(name) : await source.column(name, isExport),
+      keyNames.includes(name)
+        ? keyColumn(name)
+        : await source.column(name, isExport, bigintConversions(prepared.bigints, name)),
     );
 
   const search = { columns, trial };

@@ -3,6 +3,7 @@
 import { tryOrNull } from '../../../../protocol/errors.ts';
 import { parseJson } from '../../../../protocol/json.ts';
 import { isBlank } from '../../../client/typed/import/check.ts';
+import { type BigintPlaces, fromDigits } from '../../../definition/bigints.ts';
 import { readMoment } from '../../../engines/reader/cells/dates.ts';
 import { readBoolean } from '../../../engines/reader/cells/words.ts';
 import type { ReportLoss } from '../../../engines/reader/losses.ts';
@@ -31,7 +32,7 @@ export type ImportColumn = {
 };
 
 /** Undefined if the value does not have this form. */
-type Conversion = (value: unknown) => unknown;
+export type Conversion = (value: unknown) => unknown;
 
 export const toBoolean: Conversion = (value) =>
   typeof value === 'object' ? undefined : (readBoolean(`${value}`.trim()) ?? undefined);
@@ -45,6 +46,11 @@ export const toNested: Conversion = (value) => {
   if (typeof value !== 'string' || !/^[[{]/.test(value)) return undefined;
   return tryOrNull(() => parseJson(value)) ?? undefined;
 };
+
+/** For a field whose schema has a `bigint`, perhaps inside a list or an object. */
+export function toBigints(places: BigintPlaces): Conversion {
+  return (value) => fromDigits(toNested(value) ?? value, places);
+}
 
 /** As `toISOString` writes it, but with all digits of a longer fraction. */
 function toTimestamp(value: unknown): string | undefined {
@@ -112,8 +118,9 @@ function isRounded(text: string, convert: Conversion): boolean {
   return convert === toMilliseconds && /\.\d{3}0*[1-9]/.test(toTimestamp(text)!);
 }
 
-export function columnOf(source: ColumnSource): ImportColumn {
-  const { field, doubt, read, written, mayBeBlank, conversions } = source;
+export function columnOf(source: ColumnSource, own: readonly Conversion[] = []): ImportColumn {
+  const { field, doubt, read, written, mayBeBlank } = source;
+  const conversions = [...own, ...source.conversions];
   const plain = source.allowsWritten ? [read, written] : [read];
   // A cell that a conversion does not fit stays as it is, so the schema refuses only its row.
   const converted = conversions.map(

@@ -18,6 +18,7 @@ import {
   allConversions,
   type CellReading,
   type ColumnSource,
+  type Conversion,
   columnOf,
   type ImportColumn,
   momentConversions,
@@ -32,7 +33,12 @@ export type ImportSource = {
   readonly keyNames: readonly string[];
   /** Cells of one class have the same type, and are either all blank or all not. */
   readonly classOf: (cell: unknown) => string;
-  readonly column: (name: string, isExport: boolean) => Promise<ImportColumn>;
+  /** `own` has the conversions that suit only this column's field. */
+  readonly column: (
+    name: string,
+    isExport: boolean,
+    own: readonly Conversion[],
+  ) => Promise<ImportColumn>;
 };
 
 /** The length of the JSON of the rows that are kept in memory, which take several times as much there. */
@@ -65,16 +71,19 @@ function jsonSource(file: InputFile, options: RowFileOptions): ImportSource {
     rows: readOnce(() => jsonRowsIn(file, options)),
     keyNames: options.key === undefined ? [] : keyNamesOf(options),
     classOf: (cell) => (isBlank(cell) ? `${cell}` : typeof cell),
-    column: async (field) =>
-      columnOf({
-        ...cells,
-        field,
-        allowsWritten: true,
-        conversions: allConversions,
-        placeOf: (line) => `line ${line}`,
-        note: options.note,
-        lose: lossCheck(file.path, options.accept, options.note),
-      }),
+    column: async (field, _, own) =>
+      columnOf(
+        {
+          ...cells,
+          field,
+          allowsWritten: true,
+          conversions: allConversions,
+          placeOf: (line) => `line ${line}`,
+          note: options.note,
+          lose: lossCheck(file.path, options.accept, options.note),
+        },
+        own,
+      ),
   };
 }
 
@@ -171,19 +180,22 @@ export async function openSource(
       mayBeBlank(columns[keys[0]!]!, cell as string)
         ? `${cell}`
         : typeof exportedValue(unescapeCell(`${cell}`)),
-    column: async (name, isExport) => {
+    column: async (name, isExport, own) => {
       const column = columns[names.indexOf(name)]!;
       const cells =
         isExport && !column.given.type ? exportedCells(column) : await inferredCells(column);
       const field = isExport ? name.replace(/^value_(?=key$)/i, '') : name;
-      return columnOf({
-        ...cells,
-        field,
-        mayBeBlank: (cell) => mayBeBlank(column, cell as string),
-        placeOf: (line) => column.example('', line).place.replace(` of ${file.path}`, ''),
-        note: options.note,
-        lose: lossCheck(file.path, options.accept, options.note),
-      });
+      return columnOf(
+        {
+          ...cells,
+          field,
+          mayBeBlank: (cell) => mayBeBlank(column, cell as string),
+          placeOf: (line) => column.example('', line).place.replace(` of ${file.path}`, ''),
+          note: options.note,
+          lose: lossCheck(file.path, options.accept, options.note),
+        },
+        own,
+      );
     },
   };
 }

@@ -9,6 +9,7 @@
  * 3. `check.ts` runs the rows with `trial.ts`, and stops at a lost value, or a repeated id or unique value.
  * 4. This file sends them in batches.
  */
+import { type BigintPlaces, toStored } from '../../../definition/bigints.ts';
 import { readRefusal } from '../../../definition/refusals.ts';
 import type { RowId } from '../../../definition/types.ts';
 import {
@@ -76,6 +77,17 @@ async function* partsOf(rows: Streamed<GivenRow>): AsyncGenerator<GivenRow[]> {
   yield part;
 }
 
+/** The rows of an export have the stored form already. */
+function storedInput(input: ImportInput<GivenRow>, bigints: BigintPlaces): ImportInput<GivenRow> {
+  const stored = (row: GivenRow): GivenRow =>
+    'id' in row ? { ...row, value: toStored(row.value, bigints) } : row;
+  async function* all(rows: Streamed<GivenRow>): AsyncGenerator<GivenRow> {
+    for await (const row of rows) yield stored(row);
+  }
+  if (typeof input === 'function') return () => all(input());
+  return Array.isArray(input) ? () => all(input) : all(input);
+}
+
 /** Yields no row before the whole input is checked, or else the part of an iterator that has the row. */
 async function* afterCheck(
   access: TableAccess,
@@ -101,7 +113,8 @@ export async function importRows(
   { into, acceptLossOf, ...options }: ImportOptions & { readonly into?: string | undefined } = {},
 ): Promise<ImportOutcome> {
   const prepared = await prepareImport(access, name, { ...options, into });
-  const rows = afterCheck(access, prepared, input, { acceptLossOf, signal: options.signal });
+  const given = prepared.bigints === null ? input : storedInput(input, prepared.bigints);
+  const rows = afterCheck(access, prepared, given, { acceptLossOf, signal: options.signal });
   return sendRows(access, prepared, rows, options);
 }
 

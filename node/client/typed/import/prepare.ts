@@ -1,10 +1,11 @@
 /** Asks the installed program what an import needs, and turns rows into its messages. */
 import { unlessThrown } from '../../../../protocol/errors.ts';
+import type { BigintPlaces } from '../../../definition/bigints.ts';
 import { collectionOfKey } from '../../../definition/moves.ts';
 import type { DefinitionOutline } from '../../../definition/outline.ts';
 import type { PreparedBulk } from '../../../definition/program.ts';
 import { idRules } from '../../../definition/row-ids.ts';
-import type { ValueShape } from '../../../definition/shapes.ts';
+import { placesIn, type ValueShape } from '../../../definition/shapes.ts';
 import type { IdPartType, RowId } from '../../../definition/types.ts';
 import type { TableMessage } from '../../../verifier/tables/batch.ts';
 import type { BulkCallOptions, TableAccess } from '../access.ts';
@@ -27,6 +28,7 @@ export type PreparedImport = Pick<DefinitionOutline, 'indexes'> & {
   readonly hasMigrations: boolean;
   /** The fields of a row, as far as the outline names them. */
   readonly fields: readonly string[];
+  readonly bigints: BigintPlaces | null;
   /** An id with parts can be given as its JSON, which is how a file has it. */
   readonly lineOf: (row: ImportedRow<unknown, RowId>) => TableMessage;
   /** The id of a key of the collection, as a string or as JSON. Null for any other key. */
@@ -79,6 +81,7 @@ export async function prepareImport(
     idParts: parts,
     hasMigrations: migrations.length > 0,
     fields: fieldsOf(shapes?.rows[collection]),
+    bigints: placesIn([shapes?.rows[collection]]),
     lineOf,
     idOfKey,
     isFormer: (key) => formerNames.has(collectionOfKey(key)),
