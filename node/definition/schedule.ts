@@ -1,4 +1,5 @@
 /** The functions `schedule` and `cancel` of an operation, which write the rows of the schedule. */
+import { toStored } from './bigints.ts';
 import { checkFields, checkSurplus, demand, taking } from './checks.ts';
 import { parserOf } from './inputs.ts';
 import { fitsBytes, sortText } from './keys.ts';
@@ -12,6 +13,7 @@ import {
   scansPrefix,
   writeScheduleRow,
 } from './schedule-rows.ts';
+import { placesOf } from './shapes.ts';
 import type { TableDefinition } from './types.ts';
 
 /** With these, a call's line stays within the 15,000 bytes of SC6, even with 12 KiB of totals. */
@@ -87,7 +89,7 @@ export function schedulerOf(
   const schedulable = Object.entries(operations).flatMap(([name, { kind, input }]) => {
     if (kind !== 'transaction' && kind !== 'scan') return [];
     const parse = parserOf(input, `the input of ${name}`, 'invalid-input', refuse, runtime.copy);
-    return [[name, { kind, parse }] as const];
+    return [[name, { kind, parse, bigints: placesOf(input) }] as const];
   });
   const targets = new Map(schedulable);
   const schedule = (...given: [string, unknown?, { readonly atMs?: number }?]): string => {
@@ -98,7 +100,7 @@ export function schedulerOf(
     checkFields('the third argument of schedule', options, ['atMs']);
     const { atMs = 0 } = options;
     demand(Number.isFinite(atMs) && atMs <= timeMsMax, 'atMs must be milliseconds since 1970');
-    const text = inputText(call, target.kind, input);
+    const text = inputText(call, target.kind, toStored(input, target.bigints));
     target.parse(Object(runtime.parseStored(text)).input);
     const own = current();
     const { isSigned } = own;

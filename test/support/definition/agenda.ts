@@ -103,6 +103,9 @@ export default defineTable(data, {
     map: ({ row, total }) => total.add(row.bank, row.units),
     finish: () => null,
   }),
+  double: data.transaction(v.bigint(), ({ schedule, isScheduled, emit }, number) =>
+    isScheduled ? emit('ran', `${2n * number}`) : void schedule('double', number),
+  ),
   ping: data.transaction(() => null),
   guarded: data.scan(undefined, {
     over: () => ({ rows: 'holdings', index: 'byBank', group: 'north', min: 0 }),
