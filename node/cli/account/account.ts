@@ -1,6 +1,8 @@
 /** The commands under `account`: new, key, name, show, send. */
 
 import { hex } from '../../../protocol/bytes.ts';
+import { publicKeyBytes } from '../../../protocol/params.ts';
+import { savedBytes } from '../../base/saved-text.ts';
 import { shellWord } from '../../base/text.ts';
 import { makeKey } from '../../validator/operator/keys.ts';
 import { keyFile } from '../connection/account-options.ts';
@@ -128,7 +130,11 @@ export const accountSend = defineCommand({
   ],
   options: {
     ...nodeOptions,
-    to: { kind: 'text', placeholder: 'KEY', describe: `Recipient: ${keyForms}.` },
+    to: {
+      kind: 'text',
+      placeholder: 'KEY',
+      describe: `Recipient: ${keyForms}. From rules 8, also the address of a table.`,
+    },
     tokens: { kind: 'text', placeholder: 'N', describe: 'Number of tokens to send.' },
     keyFile,
     priceLimit,
@@ -138,8 +144,12 @@ export const accountSend = defineCommand({
       const tokens = parseTokens(values.tokens);
       if (values.to === undefined) throw usageError('missing --to', `Add --to KEY: ${keyForms}.`);
       const genesis = await client.genesis({ signal: context.signal });
-      const to = await accountKey(values.to, genesis);
       const keys = await ownKeys(genesis, values.keyFile, context);
+      const { hasTableBalance } = await import('../../client/accounts/identifiers.ts');
+      const address = savedBytes(values.to, publicKeyBytes);
+      const lookup = { node: client, signal: context.signal, own: keys.publicKey };
+      const isTable = address !== null && (await hasTableBalance(address, lookup));
+      const to = isTable ? address : await accountKey(values.to, genesis);
       const transfer = { kind: 'transfer', to, tokens } as const;
       const outcome = await orderActions(client, keys, [transfer], context, {
         priceLimit: priceLimitOf(values),

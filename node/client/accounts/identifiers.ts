@@ -14,8 +14,12 @@ import { ProtocolError } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { publicKeyBytes } from '../../../protocol/params.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
+import { routes } from '../../api-schema/routes/routes.ts';
 import { nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
+import { call } from '../http/json-request.ts';
+import { transportOf } from '../http/transport.ts';
 import { findAddress } from './addresses.ts';
 
 const descriptions = {
@@ -137,13 +141,33 @@ async function isLiveMachine(address: Uint8Array, { node, signal }: IdentifierOp
   return machine !== null && machine.deleted !== true;
 }
 
+/** Whether this is the address of a table that pays for its own schedule, from rules 8. */
+export async function hasTableBalance(
+  bytes: Uint8Array,
+  { node, signal, own }: IdentifierOptions,
+): Promise<boolean> {
+  // A secret key must not reach the node.
+  if (own !== undefined && sameBytes(own, portableKeys(bytes).publicKey)) return false;
+  if (!featuresOf((await node.status({ signal })).rules).schedule) return false;
+  const request = { params: { address: hex(bytes) } };
+  const view = call(transportOf(node), routes.table, request, { signal });
+  return (await view.catch(nullIfNotFound))?.schedule !== undefined;
+}
+
+async function checkPayee(bytes: Uint8Array, options: IdentifierOptions): Promise<void> {
+  await checkRecipient(bytes, 'account-or-machine', options).catch(async (error: unknown) => {
+    const isTable = error instanceof IdentifierError && error.detail.kind === 'table';
+    if (!isTable || !(await hasTableBalance(bytes, options))) throw error;
+  });
+}
+
 /** Checks the recipients of the actions. @throws IdentifierError */
 export async function checkActions(
   actions: readonly Action[],
   options: IdentifierOptions,
 ): Promise<void> {
   for (const action of actions) {
-    if (action.kind === 'transfer') await checkRecipient(action.to, 'account-or-machine', options);
+    if (action.kind === 'transfer') await checkPayee(action.to, options);
     if (action.kind === 'entrust') await checkRecipient(action.to, 'account', options);
     if (action.kind === 'admit') await checkRecipient(action.key, 'account', options);
     if (action.kind === 'motion' && action.change.kind === 'issue')

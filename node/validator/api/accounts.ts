@@ -27,6 +27,7 @@ import { ApiServerError, RulingError, refused } from './error.ts';
 import { orderName } from './order-waiters.ts';
 import { bytesResponse, json, type Route, route } from './route.ts';
 import { finalFreshness, reasonOf } from './status-view.ts';
+import { canSchedule } from './table-schedule.ts';
 
 /** The routes of accounts and transactions. */
 export function accountRoutes({ node, log }: ApiDeps, backlog: Backlog): readonly Route[] {
@@ -139,6 +140,8 @@ function checkRecipients(node: AnwansiNode, actions: readonly Action[]): void {
   for (const action of actions) {
     const gift = action.kind === 'motion' ? action.change : action;
     if (gift.kind !== 'transfer' && gift.kind !== 'entrust' && gift.kind !== 'issue') continue;
+    const head = gift.kind === 'transfer' ? tableStore(cursor).head(gift.to).get() : null;
+    if (head !== null && canSchedule(rules.ledger, head)) continue;
     const kind = kindOf(gift.to, gift.kind !== 'entrust');
     if (kind !== null)
       throw new RulingError(
