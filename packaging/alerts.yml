@@ -90,6 +90,11 @@ groups:
         for: 10m
         annotations:
           summary: More than a tenth of the orders fail. Their writers get the reasons.
+      - alert: AnwansiScheduleStalled
+        expr: anwansi_table_schedules_stalled > 0
+        for: 5m
+        annotations:
+          summary: A table's scheduled calls or scans are not running. `anwansi table status` says what they need.
       - alert: AnwansiWritesSlow
         expr: histogram_quantile(0.95, rate(anwansi_table_write_seconds_bucket[5m])) > 10
         for: 10m

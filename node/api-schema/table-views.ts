@@ -52,6 +52,21 @@ const roundProgressSchema = z.object({
 });
 export type RoundProgress = z.infer<typeof roundProgressSchema>;
 
+export const stallCauses = ['program', 'tokens', 'failures'] as const;
+
+const scheduleSchema = z.object({
+  /** The tokens at the table's address, and the balance that its next call or scan needs. */
+  balance: amount,
+  needed: z.string().regex(/^\d{1,40}$/),
+  /** The time of the first scheduled call. */
+  dueMs: count.nullable(),
+  /** The scan that is running, or that has ended and waits for its finish. */
+  scan: z.object({ version: count, job: address, ended: z.boolean() }).nullable(),
+  /** Set if work is held up: the table has no program or too few tokens, or its due orders keep failing. */
+  stall: z.enum(stallCauses).nullable(),
+});
+export type ScheduleView = z.infer<typeof scheduleSchema>;
+
 export const tableSchema = z
   .object({
     address,
@@ -101,6 +116,8 @@ export const tableSchema = z
     queue: z.array(z.object({ ...requestFields, order: z.boolean().optional() })),
     /** The number of all orders that wait for a group, if there are any. */
     waitingOrders: count.optional(),
+    /** From rules 8, for a table with the separator `/`. */
+    schedule: scheduleSchema.optional(),
     /** Set if versions are kept for less than a day: those replaced before `sinceMs` may be gone. */
     retention: z
       .object({

@@ -10,6 +10,7 @@ import { queriesCodec } from '../../../protocol/table/trie/witness.ts';
 import { adminLogQuery, adminLogSchema } from '../admin-log-view.ts';
 import { callIdLengthMax } from '../order-proofs.ts';
 import { orderResultType } from '../order-result.ts';
+import { scheduleRowsSchema } from '../schedule-views.ts';
 import { bytesType, cborType, latestPageOf, pageOf } from '../schemas.ts';
 import {
   isTag,
@@ -148,6 +149,14 @@ export const tableDeclarations = {
     summary: 'The installed program of a table, if it was built from a definition',
     params: z.strictObject({ address: hex32, cid: cidText }),
     answers: { 200: { description: 'The program.', content: bytesContent } },
+    problems: [404, 503],
+  },
+  tableSchedule: {
+    method: 'get',
+    path: '/v1/tables/{address}/schedule',
+    summary: 'The scheduled calls, requested scans and failure records of a table (not verified)',
+    params: ofTable,
+    answers: jsonAnswer('The number of each, and the first five.', scheduleRowsSchema),
     problems: [404, 503],
   },
   tableHoldings: {

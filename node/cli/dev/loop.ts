@@ -1,16 +1,18 @@
 /**
  * The development loop of `anwansi dev --program`: keeps a table in step with the project that defines it.
  *
- * The table has the project's name, and belongs to dev0. Three tasks run side by side until the command ends:
+ * The table has the project's name, and belongs to dev0. Four tasks run side by side until the command ends:
  *
  * - This file builds and installs the program whenever `sources.ts` reports a save. It creates a missing
  *   table with `seed.ts`, and then runs the user's `--start` command once, with `start-command.ts`.
  * - `type-check.ts` runs the project's own TypeScript compiler. Its errors never delay an installation.
  * - `calls.ts` prints the transactions of all clients.
+ * - `fund.ts` pays for the table's schedule.
  *
  * Everything runs in the process of the validators, so the bundler, the JavaScript engine and the client stay
  * loaded between saves. A mistake in the project is printed, and never ends the loop.
  */
+
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,6 +29,7 @@ import { buildProject } from '../program/build-project.ts';
 import { deployProgram } from '../table/install.ts';
 import { type Opened, withTables } from '../table/open.ts';
 import { nextTransition, printCalls } from './calls.ts';
+import { keepFunded } from './fund.ts';
 import { printEvent } from './print.ts';
 import { runSeed, seedFile } from './seed.ts';
 import { savedVersions } from './sources.ts';
@@ -62,6 +65,7 @@ export function runLoop(command: Context, options: LoopOptions): Promise<void> {
     await Promise.all([
       installOnSave(loop, onUsable),
       checkTypesOnSave(context, loop.project.folder),
+      keepFunded(context, loop.session, loop.tables.address(loop.table)),
       usable.then(() => serve(loop)),
     ]);
   });

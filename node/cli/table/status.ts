@@ -1,4 +1,5 @@
 /** The command `table status`, and the lines that describe a table. */
+
 import { ProtocolError } from '../../../protocol/errors.ts';
 import type { Trust } from '../../../protocol/receipt/trust/trust.ts';
 import {
@@ -20,6 +21,7 @@ import { readTrust } from '../verify/read-proof.ts';
 import { printResult, tableArgument as table, tableOptions, withTables } from './open.ts';
 import { ownerLines } from './owners.ts';
 import { pendingLines } from './pending.ts';
+import { scheduleLines } from './schedule-lines.ts';
 
 export function tableLines(view: TableView, trust: Trust | null): readonly string[] {
   const { run } = view;
@@ -77,7 +79,8 @@ export function holdingLines(
 
 export const tableStatus = defineCommand({
   name: 'table status',
-  summary: 'Show a table, its running and queued writes, and which validators store its rows.',
+  summary:
+    'Show a table, its running and queued writes, its schedule, and which validators store its rows.',
   examples: [['anwansi table status shop -v', 'Also the share of each validator.']],
   arguments: { table },
   options: tableOptions,
@@ -85,11 +88,17 @@ export const tableStatus = defineCommand({
     withTables(context, values, 'report', async ({ tables, table, session }) => {
       const view = await tables.status(table);
       session.warnOfSpace?.(await session.node.status({ signal: context.signal }));
-      const holdings = await tables.holdings(table).catch((error: unknown) => {
-        if (!(error instanceof ProtocolError) || context.signal.aborted) throw error;
-        context.output.warn(`its holders are not known: ${error.message}`);
-        return null;
-      });
+      const unlessFailed = <T>(what: string, read: Promise<T>): Promise<T | null> =>
+        read.catch((error: unknown) => {
+          if (!(error instanceof ProtocolError) || context.signal.aborted) throw error;
+          context.output.warn(`its ${what} are not known: ${error.message}`);
+          return null;
+        });
+      const holdings = await unlessFailed('holders', tables.holdings(table));
+      const scheduled = view.schedule
+        ? await unlessFailed('scheduled calls', session.ask.schedule(tables.address(table)))
+        : null;
+      const schedule = view.schedule && { ...view.schedule, ...scheduled };
       const holders = holdingLines(holdings ?? [], view, context.output.verbose);
       // The status is not verified, so the trust file gives only the names.
       const trust = await readTrust(values.trust ?? null, context).catch((error: Error) => {
@@ -104,8 +113,9 @@ export const tableStatus = defineCommand({
         approvals,
         control?.threshold ?? 0,
       );
-      printResult(context, { ...view, holdings, pending }, [
+      printResult(context, { ...view, schedule, holdings, pending }, [
         ...tableLines(view, trust),
+        ...scheduleLines(view, scheduled),
         ...holders,
         ...pending.flatMap((one) => pendingLines(one, trust)),
       ]);

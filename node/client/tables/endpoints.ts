@@ -45,6 +45,7 @@ function plainEndpoints(node: Client, asking: Asking) {
     table: (table: Uint8Array) => reported(json(routes.table, at(table, {})), asking),
     definition: (table: Uint8Array, cid: Uint8Array) =>
       bytes(routes.tableDefinition, at(table, { cid: cidView(cid) }), programBytesMax),
+    schedule: (table: Uint8Array) => json(routes.tableSchedule, at(table, {})),
     holdings: async (table: Uint8Array) => (await json(routes.tableHoldings, at(table, {}))).data,
     transitions: (table: Uint8Array, options?: PageOptions, query: TransitionFilter = {}) =>
       reported(

@@ -1,15 +1,19 @@
 /** The metrics of tables and accounts. No label names a table, and only the operator names accounts. */
+
 import { Counter, Gauge, Histogram, type Registry } from '@prometheus-io/client';
 import { unhex } from '../../../protocol/bytes.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { type EndedOrder, orderStore } from '../../../protocol/ledger/tables/order-store.ts';
+import { scheduleOf } from '../../../protocol/ledger/tables/schedule-store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { notSmallCode } from '../../../protocol/table/encoding/orders.ts';
 import type { TableSpace } from '../../api-schema/schemas.ts';
+import { stallCauses } from '../../api-schema/table-views.ts';
 import { isSliceOver, nextSlice } from '../../base/async.ts';
 import type { AnwansiNode, NodeEvent } from '../runtime/node-interface.ts';
 import type { ApiLog } from './dependencies.ts';
 import { orderName } from './order-waiters.ts';
+import { finalLedger, scheduleView } from './table-schedule.ts';
 import { tableSpaceOf } from './table-space-view.ts';
 
 export type LedgerMetricsDeps = {
@@ -51,6 +55,17 @@ export function describeLedger(deps: LedgerMetricsDeps, registry: Registry): voi
   gauge('anwansi_table_orders_waiting', 'Orders of all tables that are queued or running.', () =>
     waitingOrderCount(node),
   );
+  const stalled: Gauge<'cause'> = new Gauge({
+    name: 'anwansi_table_schedules_stalled',
+    help: 'Tables whose scheduled work lacks a program or tokens, or keeps failing, from rules 8.',
+    labelNames: ['cause'],
+    registers,
+    collect: async () => {
+      const found = await stallsOf(node);
+      for (const cause of stallCauses)
+        stalled.set({ cause }, found.filter((one) => one === cause).length);
+    },
+  });
   const balances: Gauge<'account'> = new Gauge({
     name: 'anwansi_account_tokens',
     help: 'Balances of the accounts in the setting metrics.accounts.',
@@ -72,6 +87,17 @@ async function waitingOrderCount(node: AnwansiNode): Promise<number> {
     if (isSliceOver()) await nextSlice();
   }
   return count;
+}
+
+async function stallsOf(node: AnwansiNode): Promise<readonly string[]> {
+  const ledger = finalLedger(node);
+  const stalls: string[] = [];
+  for (const { address } of node.tables.list()) {
+    const stall = scheduleOf(ledger, address) && scheduleView(ledger, address)?.stall;
+    if (stall) stalls.push(stall);
+    if (isSliceOver()) await nextSlice();
+  }
+  return stalls;
 }
 
 export type OrderCounter = {

@@ -20,6 +20,7 @@ import {
   tableKeys,
   transitionCodec,
 } from '../../../protocol/ledger/tables/store.ts';
+import type { TaskLedger } from '../../../protocol/ledger/tasks/store.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { stateProofCodec } from '../../../protocol/receipt/state/proof.ts';
@@ -57,6 +58,7 @@ import { type RowSearch, searchRowChanges } from './row-changes.ts';
 import { searchRowMessages } from './row-messages.ts';
 import { finalFreshness } from './status-view.ts';
 import { oldestRecord, type TableReader, tableAt, tableReader, unknown } from './table-pages.ts';
+import { finalLedger, scheduleRoute, scheduleView } from './table-schedule.ts';
 import { restoreRoutes, versionRoutes } from './table-versions.ts';
 import { watchRoute } from './table-watchers.ts';
 
@@ -72,6 +74,7 @@ export function tableRoutes(deps: ApiDeps): readonly Route[] {
     ...rowHistoryRoutes(deps, reader),
     ...versionRoutes(deps, reader),
     watchRoute(deps),
+    scheduleRoute(deps),
     ...restoreRoutes(deps, reader),
   ];
 }
@@ -80,6 +83,7 @@ function headRoutes({ node }: ApiDeps): readonly Route[] {
   return [
     route(routes.tables, async ({ query: { cursor, limit, owner } }) => {
       const freshness = finalFreshness(node);
+      const ledger = finalLedger(node);
       const listed: ReturnType<typeof tableAt>[] = [];
       let next: string | null = null;
       for (const address of node.tables.addresses(cursor, owner)) {
@@ -92,12 +96,15 @@ function headRoutes({ node }: ApiDeps): readonly Route[] {
       const data: TableView[] = [];
       for (const table of listed) {
         if (isSliceOver()) await nextSlice();
-        data.push(tableView(table));
+        data.push(tableView(table, ledger));
       }
       return json({ data, next, ...freshness });
     }),
     route(routes.table, ({ params }) =>
-      json({ ...tableView(tableAt(node, params.address)), ...finalFreshness(node) }),
+      json({
+        ...tableView(tableAt(node, params.address), finalLedger(node)),
+        ...finalFreshness(node),
+      }),
     ),
     route(routes.tableChanges, async ({ params, query }) =>
       json({
@@ -143,7 +150,7 @@ function definitionRoute({ node }: ApiDeps, reader: TableReader): Route {
   });
 }
 
-function tableView(found: ReturnType<typeof tableAt>): TableView {
+function tableView(found: ReturnType<typeof tableAt>, ledger: TaskLedger): TableView {
   const { header, cursor, table, head, retention, work } = found;
   return {
     address: hex(table),
@@ -169,6 +176,7 @@ function tableView(found: ReturnType<typeof tableAt>): TableView {
     transitions: head.transitions,
     deleted: head.isDeleted,
     ...work(),
+    schedule: scheduleView(ledger, table),
     retention: retention(),
     height: header.height,
     timeMs: header.timeMs,

@@ -77,6 +77,10 @@ const alertCases: Readonly<Record<string, AlertCases>> = {
     firing: [orders(0, 88, 12), orders(0, 0, 1)],
     quiet: [orders(0, 92, 8), orders(0, 0, 0)],
   },
+  AnwansiScheduleStalled: {
+    firing: [{ 'anwansi_table_schedules_stalled{cause="tokens"}': '0x49 1x10' }],
+    quiet: [{ 'anwansi_table_schedules_stalled{cause="tokens"}': '0x57 1x2' }],
+  },
   AnwansiWritesSlow: { firing: [writes(93, 7)], quiet: [writes(97, 3), writes(0, 0)] },
   AnwansiBalanceLow: {
     firing: [
