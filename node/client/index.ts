@@ -150,4 +150,5 @@ export type { RefusalOf, TableClient } from './typed/client-types.ts';
 export { RefusalError } from './typed/errors.ts';
 export type { ImportOptions } from './typed/import/import.ts';
 export type { LiveAnswer, LiveOptions } from './typed/live.ts';
+export type { ScheduleClient } from './typed/schedule.ts';
 export { type FileCopy, type VerifyOptions, verify } from './verify.ts';

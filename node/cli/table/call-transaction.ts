@@ -1,4 +1,4 @@
-/** Runs a transaction for `table call`, with an id or a ticket, and prints its outcome. */
+/** Runs a transaction or a scan for `table call`, with an id or a ticket, and prints its outcome. */
 
 import { parseJson } from '../../../protocol/json.ts';
 import { shellWord, withoutControls } from '../../base/text.ts';
@@ -11,6 +11,7 @@ import {
   attemptTransaction,
   type OnceOptions,
   type OperationOutcome,
+  untilFinish,
 } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
 import { provableCalls } from '../../client/typed/provable-calls.ts';
@@ -36,6 +37,8 @@ export type TableCall = Readonly<Record<'id' | 'receipt' | 'dataDir', string | u
   readonly createdMs: number | undefined;
 };
 
+type TransactionCall = TableCall & { readonly kind: 'transaction' | 'scan' };
+
 const resumedRefusalWarning =
   'this is the refusal of an earlier attempt; run the command again to make a new one';
 
@@ -46,7 +49,7 @@ function callName({ session, address, opened, operation, input }: TableCall): st
   return batchName(session.account, { table: address, cid: null, each, isEdit: false });
 }
 
-export async function callTransaction(call: TableCall) {
+export async function callTransaction(call: TransactionCall) {
   const { context, id, createdMs } = call;
   if (call.receipt !== undefined) await checkTarget(call.receipt);
   const folder = await ticketsOf(context, call.dataDir);
@@ -67,26 +70,35 @@ export async function callTransaction(call: TableCall) {
   await printOutcome(call, outcome, receipt);
 }
 
-/** Sends the call as the typed client does. `receipt` is that of its order. */
+/** Sends the call as the typed client does. `receipt` is that of its order, or of its finish. */
 async function sendCall(
-  { session, address, fuel, operation, input }: TableCall,
+  { context, session, address, fuel, operation, input, kind }: TransactionCall,
   once: OnceOptions,
   ticket?: CallTicket,
 ): Promise<{ readonly outcome: OperationOutcome; readonly receipt: Uint8Array }> {
   const { send } = provableCalls(session, address, { fuel, ticket });
   let receipt: Uint8Array | undefined;
-  const access: Pick<TableAccess, 'send'> = {
+  const access: Pick<TableAccess, 'send' | 'finish'> = {
     send: async (line, options) => {
       const sent = await send(line, options);
       receipt = sent.receipt;
       return sent;
     },
+    finish: async (scan, deadline) => {
+      context.output.writing(true);
+      context.output.note(`waiting for the scan ${withoutControls(scan.id)}`);
+      const { awaitFinish } = await import('../../client/typed/finish.ts');
+      const finished = await awaitFinish(session, address, scan, deadline);
+      receipt = finished.receipt;
+      return finished;
+    },
   };
-  return { outcome: await attemptTransaction(access, operation, input, once), receipt: receipt! };
+  const sender = kind === 'scan' ? untilFinish(access) : access;
+  return { outcome: await attemptTransaction(sender, operation, input, once), receipt: receipt! };
 }
 
 /** A ticket protects the call, because an id would limit the length of its reply. */
-async function callWithTicket(call: TableCall, folder: TicketFolder) {
+async function callWithTicket(call: TransactionCall, folder: TicketFolder) {
   const { context } = call;
   const tickets = folder.ofCall(callName(call));
   const ticket = superviseTicket(folder, context, true);

@@ -24,14 +24,14 @@ import { ticketsOf } from './supervise-ticket.ts';
 const options = {
   maxAge,
   at: versionOptions.at,
-  id: textOption('ID', 'Idempotency key of a transaction. It needs --created-ms.'),
+  id: textOption('ID', 'Idempotency key of a transaction or a scan. It needs --created-ms.'),
   createdMs: countOption(
     'MS',
     'Unix time in milliseconds before the first attempt with this --id. Repeat it in every retry.',
   ),
   fuel: fuelOption,
   receipt: fileOption(
-    'Output file for the proof of a transaction, or the receipt of a bulk operation.',
+    'Output file for the proof of a transaction or a scan, or the receipt of a bulk operation.',
   ),
   from: { kind: 'source', placeholder: 'FILE', describe: 'File with the rows of an import.' },
   into: textOption('COLLECTION', 'Collection for an import that does not name one.'),
@@ -46,6 +46,7 @@ const options = {
 const kinds = {
   query: { title: 'a query', takes: ['input', 'maxAge', 'at'] },
   transaction: { title: 'a transaction', takes: ['input', 'fuel', 'id', 'createdMs', 'receipt'] },
+  scan: { title: 'a scan', takes: ['input', 'fuel', 'id', 'createdMs', 'receipt'] },
   bulk: { title: 'a bulk operation', takes: ['input', 'fuel', 'receipt'] },
   import: {
     title: 'an import',
@@ -97,7 +98,8 @@ function exactInput(text: string, places: BigintPlaces): unknown {
 
 export const tableCall = defineCommand({
   name: 'table call',
-  summary: 'Run a query, a transaction, a bulk operation or an import of a table’s definition.',
+  summary:
+    'Run a query, a transaction, a scan, a bulk operation or an import of a table’s definition.',
   examples: [
     [`anwansi table call shop deposits '{"branch":"north"}'`, 'A query, which is free.'],
     [`anwansi table call shop pay '{"from":"ama","to":"jonas","cents":30}'`, 'A transaction.'],
@@ -143,13 +145,13 @@ export const tableCall = defineCommand({
         if (places !== null && values.input !== undefined) input = exactInput(values.input, places);
         // Only the table knows whether the operation writes, and so whether it needs the user's key.
         const session = kind === 'query' ? reading : await writingSession();
-        const hasTicket = kind === 'bulk' || kind === 'transaction';
+        const hasTicket = kind === 'bulk' || kind === 'transaction' || kind === 'scan';
         if (!hasTicket) context.output.writing(kind === 'query' ? null : false);
         const at = wanted === 'before' ? opened.version - 1 : wanted;
         const call = { ...values, context, session, address, opened, input, fuel, at };
         try {
-          if (kind === 'transaction')
-            await (await import('./call-transaction.ts')).callTransaction(call);
+          if (kind === 'transaction' || kind === 'scan')
+            await (await import('./call-transaction.ts')).callTransaction({ ...call, kind });
           else await (await import('./call-operations.ts')).callOperation(kind, call);
         } catch (error) {
           if (!(error instanceof DefinitionMistake)) throw error;

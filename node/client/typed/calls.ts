@@ -113,6 +113,35 @@ export async function attemptTransaction(
   return send(access, { key: name, message }, deadline, id !== undefined);
 }
 
+/** Makes the call that starts a scan end with the outcome of its finish. One deadline covers both. */
+export function untilFinish(
+  access: Pick<TableAccess, 'send' | 'finish'>,
+): Pick<TableAccess, 'send'> {
+  const sendAndWait: TableAccess['send'] = async (line, options) => {
+    const sentMs = performance.now();
+    const started = await access.send(line, options);
+    const { reply, repeated }: CallReply = Object(started.reply);
+    const id: unknown = Object(reply).scan;
+    if (typeof id !== 'string') return started;
+    const { signal, timeoutMs: totalMs } = options;
+    const timeoutMs = totalMs && Math.max(1, Math.round(totalMs + sentMs - performance.now()));
+    const finished = await access
+      .finish({ id, version: started.version }, { signal, timeoutMs })
+      .catch((error: unknown) => Promise.reject(writeError(error, true)));
+    return { ...finished, reply: { ...Object(finished.reply), repeated } };
+  };
+  return { send: sendAndWait };
+}
+
+/** Sends the message of a built-in operation. */
+export async function sendBuiltIn(
+  access: Pick<TableAccess, 'send'>,
+  line: TableMessage,
+  deadline: WriteDeadline,
+): Promise<void> {
+  replyOrThrow(line.key, await send(access, line, deadline, false));
+}
+
 export async function signCall(
   access: TableAccess,
   name: string,

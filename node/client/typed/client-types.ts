@@ -1,4 +1,5 @@
 /** Derives the type of a client from the type of a definition. */
+
 import type { BuiltInRefusal } from '../../definition/refusals.ts';
 import type {
   AnyListArguments,
@@ -27,6 +28,7 @@ import type { ImportInput, ImportOptions, ImportOutcome } from './import/import.
 import type { ImportedRow } from './import/prepare.ts';
 import type { LiveAnswer, LiveOptions } from './live.ts';
 import type { ProvedValue } from './reads.ts';
+import type { ScheduleClient } from './schedule.ts';
 
 /** The codes with which a table can refuse a call. */
 export type RefusalOf<T extends TableDefinition> =
@@ -139,9 +141,14 @@ type StreamClient<Value> = {
   readonly follow: (options?: EventReadOptions) => AsyncIterable<StreamEvent<Value> & ReadPoint>;
 };
 
+type CallableName<O, Name> = O extends { readonly scheduledOnly: true } ? never : Name;
+
 /** A table with one method for each operation of its definition. Everything that it returns is verified. */
 export type TableClient<T extends TableDefinition> = {
-  readonly [Name in keyof T['operations']]: OperationMethod<T['operations'][Name], T>;
+  readonly [Name in keyof T['operations'] as CallableName<
+    T['operations'][Name],
+    Name
+  >]: OperationMethod<T['operations'][Name], T>;
 } & {
   readonly $rows: {
     readonly [Name in keyof CollectionsOf<T>]: CollectionClient<CollectionsOf<T>[Name]>;
@@ -150,6 +157,7 @@ export type TableClient<T extends TableDefinition> = {
   readonly $events: {
     readonly [Name in keyof StreamsOf<T>]: StreamClient<SchemaOutput<StreamsOf<T>[Name]>>;
   };
+  readonly $schedule: ScheduleClient;
   /** Relays a signed request from anyone, and rejects any other message. */
   readonly $submit: (
     request: unknown,

@@ -41,6 +41,7 @@ import {
   signCall,
   submitRequest,
   takingAtMost,
+  untilFinish,
 } from './calls.ts';
 import type { TableClient } from './client-types.ts';
 import { collectionOf, counterOf } from './collections.ts';
@@ -51,6 +52,7 @@ import { withInputChecks } from './input-checks.ts';
 import { liveReads, type WatchRead } from './live.ts';
 import { networkAccess } from './network.ts';
 import { askProgram } from './reads.ts';
+import { scheduleClient } from './schedule.ts';
 import { collectionWatchers, counterWatchers, queryWatchers } from './watch-methods.ts';
 
 function refusable<Given extends unknown[]>(
@@ -121,6 +123,10 @@ function methodOf(
   const stored = (given: unknown): unknown => toStored(given, placesOf(input));
   switch (kind) {
     case 'scan':
+      return refusable(
+        name,
+        storing(stored, attemptTransaction.bind(null, untilFinish(access), name)),
+      );
     case 'transaction':
       return refusable(name, storing(stored, attemptTransaction.bind(null, access, name)));
     case 'signed':
@@ -172,6 +178,7 @@ export function typedClient<T extends TableDefinition>(
     $events: each(data.events ?? {}, (_, name, { schema }) =>
       streamOf(access, { name, schema }, closing.signal),
     ),
+    $schedule: scheduleClient(access),
     $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),
     $reindex: takingAtMost(2, '$reindex', buildIndexes.bind(null, access)),
     $address: access.address,

@@ -7,6 +7,7 @@ import { awaitOutcome } from '../requests/outcome.ts';
 import { applyBatch } from '../tables/batches/apply.ts';
 import { type TableSession, withSignal } from '../tables/session.ts';
 import type { OpenedVersion, TableAccess } from './access.ts';
+import { awaitFinish } from './finish.ts';
 import { openDefinition, openEarlier, openLatest, openRows } from './open-version.ts';
 import { provableCalls } from './provable-calls.ts';
 
@@ -48,6 +49,7 @@ function accessThrough(
     earlier: (at, { signal, maxAgeMs }) => openEarlier(until(signal), table, at, maxAgeMs),
     preferNextNode: () => nodeListOf(session.node)?.moveOn(),
     send: writer.send,
+    finish: (scan, deadline) => awaitFinish(session, table, scan, deadline),
     apply: async (batch, options) => {
       const entry = options.isEdit ? undefined : 'step';
       const applied = await applyBatch(session, table, batch, { ...options, entry });

@@ -7,6 +7,7 @@ import {
   replyOrThrow,
   signCall,
   submitRequest,
+  untilFinish,
 } from '../../../node/client/typed/calls.ts';
 import { importRows } from '../../../node/client/typed/import/import.ts';
 import { networkAccess } from '../../../node/client/typed/network.ts';
@@ -61,13 +62,14 @@ export async function runOperation(
       return { reply: { imported }, version };
     }
     case 'transaction':
+    case 'scan':
     case 'signed': {
       const keys = devAccount(account);
       const sign = async (text: Uint8Array) => ({ signature: keys.sign(text) });
       const signer = { kind: 'ed25519', publicKey: keys.publicKey, sign } as const;
       const outcome = await (kind === 'signed'
         ? submitRequest(access, await signCall(access, name, input, { signer }))
-        : attemptTransaction(access, name, input));
+        : attemptTransaction(kind === 'scan' ? untilFinish(access) : access, name, input));
       return {
         reply: JSON.parse(storedJson(replyOrThrow(name, outcome))),
         version: outcome.version,
