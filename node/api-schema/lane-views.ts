@@ -27,7 +27,7 @@ const drawnSchema = z.object({
 });
 export type DrawnStatus = z.infer<typeof drawnSchema>['status'];
 
-const stepSchema = z.enum(['split', 'run', 'merge', 'group']);
+const stepSchema = z.enum(['split', 'run', 'merge', 'group', 'scan']);
 export type TransitionStep = z.infer<typeof stepSchema>;
 
 export const jobLanesSchema = z
@@ -35,7 +35,7 @@ export const jobLanesSchema = z
     state: z.enum(jobStates),
     /** Part number `p` belongs to lane `p` modulo the number of lanes. */
     parts: z.number().int().min(1).max(subtaskCountMax),
-    /** For a job of a table: the version that its transition makes if it succeeds. */
+    /** For a job of a table: the version that its transition makes if it succeeds, or that it scans. */
     table: z
       .object({ address: digestText, version: z.number().int(), step: stepSchema })
       .nullable(),
@@ -57,5 +57,5 @@ export type JobLanesView = z.infer<typeof jobLanesSchema>;
 
 export function stepOfTask(task: TableTask): TransitionStep {
   if (task.kind === 'gather') return task.input.values.length === 0 ? 'split' : 'merge';
-  return task.kind === 'step' ? 'run' : 'group';
+  return task.kind === 'step' ? 'run' : task.kind;
 }

@@ -38,6 +38,9 @@ export const laneDeclarations = {
     query: z.strictObject({
       sinceMs: numberText.optional().openapi({ description: 'The `timeMs` of the transition.' }),
       beforeHeight: numberText.optional().openapi({ description: 'Its `endedHeight`.' }),
+      scanned: numberText
+        .optional()
+        .openapi({ description: 'Lists the scan of this version instead.' }),
     }),
     answers: jsonAnswer(
       'Their ids in order, and the height from which this node has every block.',

@@ -10,6 +10,7 @@ import {
   partName,
   partsOf,
   type SplitLane,
+  scanText,
   shortResult,
   shownLanes,
   type TransitionSplit,
@@ -55,6 +56,7 @@ function resultText(job: JobSplit, lane: number): string {
 }
 
 function groupLines(job: JobSplit): readonly string[] {
+  if (job.step === 'scan') return [scanText(job)];
   if (job.step !== 'group') return [];
   return [groupText(job), ...(job.profile ? [conflictsText(job.profile, quoted)] : [])];
 }

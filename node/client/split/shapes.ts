@@ -31,6 +31,8 @@ export type JobSplit = Pick<JobLanesView, 'state' | 'parts'> & {
   readonly profile?: CallConflicts;
   /** The parts of a group with several lanes, if the node has provided its log. `parts` only counts its lanes. */
   readonly groupParts?: number;
+  /** For the scan whose result a group has received: the version that it read. */
+  readonly scanned?: number;
 };
 
 export type CallConflicts = Pick<GroupProfile, 'calls' | 'conflicts' | 'keys'>;
@@ -72,11 +74,16 @@ export function shownLanes(job: JobSplit): readonly number[] {
   return isSplitGroup(job) ? numbers.reverse() : numbers;
 }
 
+/** Whether the job itself says how many parts it has. */
+export function hasParts(step: JobSplit['step']): boolean {
+  return step === 'run' || step === 'scan' || step === null;
+}
+
 /** Empty for a step that is not divided, and for a group whose parts are not known. */
 export function partsOf(job: JobSplit, lane: number): readonly number[] {
   const { step, parts, lanes, groupParts = 0 } = job;
   if (isSplitGroup(job)) return partsOfLane(groupParts, lanes.length, lane);
-  return step === 'run' || step === null ? laneSubtasks(parts, lanes.length, lane) : [];
+  return hasParts(step) ? laneSubtasks(parts, lanes.length, lane) : [];
 }
 
 /** Letters as for the columns of a spreadsheet, so that parts are not mistaken for validators. */
@@ -94,6 +101,10 @@ export function groupText(job: JobSplit): string {
   return isSplitGroup(job)
     ? 'Several lanes ran these transactions in parts. The merge ran any call whose part was late, or whose reads had changed.'
     : 'These messages ran on one lane. Bulk batches are split among lanes, and under rules 7, so are transactions, if the previous group had many expensive calls with few conflicts.';
+}
+
+export function scanText({ scanned }: JobSplit): string {
+  return `The scan read version ${scanned} while writers continued, and the ledger merged the totals of its parts.`;
 }
 
 /** @param quote - Makes a key safe to show, because writers choose it. */

@@ -50,9 +50,10 @@ export function laneRoutes(deps: ApiDeps): readonly Route[] {
     ),
     route(routes.tableJobs, async ({ params, query }) => {
       const { store, table } = tableAt(node, params.address);
-      const { sinceMs = store.run(table).get()?.timeMs, beforeHeight = Infinity } = query;
-      const ids =
-        sinceMs === undefined ? [] : await node.tableJobs(table, { sinceMs, beforeHeight });
+      const { sinceMs = store.run(table).get()?.timeMs, beforeHeight = Infinity, scanned } = query;
+      const span = sinceMs === undefined ? null : { sinceMs, beforeHeight };
+      const wanted = scanned === undefined ? span : { scanned };
+      const ids = wanted === null ? [] : await node.tableJobs(table, wanted);
       return json({ data: ids.map(hex), historyStart: node.history.start() });
     }),
   ];

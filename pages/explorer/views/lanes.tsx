@@ -4,6 +4,7 @@ import type { DrawnStatus } from '../../../node/api-schema/lane-views.ts';
 import {
   conflictsText,
   type DrawnValidator,
+  hasParts,
   isSplitGroup,
   isUncertified,
   type JobSplit,
@@ -44,7 +45,7 @@ export function Lanes({ job }: { readonly job: JobSplit }) {
         {state === 'ordered' ? 'Validators are being drawn.' : 'The job ended without a result.'}
       </p>
     );
-  const isDivided = step === 'run' || step === null || isSplitGroup(job);
+  const isDivided = hasParts(step) || isSplitGroup(job);
   return (
     <>
       <ul class={lanes.length > 1 ? 'lanes several' : 'lanes'}>

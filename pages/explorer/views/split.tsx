@@ -11,6 +11,7 @@ import {
   hasLaneProof,
   type JobSplit,
   reportedSplit,
+  scanText,
 } from '../../../node/client/split/shapes.ts';
 import { batchText, howMany, stageText } from '../../../node/client/tables/text.ts';
 import { Card, Id, oneLine, Verified } from '../components.tsx';
@@ -31,9 +32,10 @@ const stepTexts: Readonly<Record<TransitionStep, readonly [name: string, meaning
   run: ['Run', 'The parts share no row, so lanes compute them independently.'],
   merge: ['Merge', 'Combines the parts’ results.'],
   group: ['Run', ''],
+  scan: ['Scan', ''],
 };
 
-const NodesWord = () => <span class="badge">The node’s word</span>;
+export const NodesWord = () => <span class="badge">The node’s word</span>;
 
 function Stage({
   name,
@@ -68,7 +70,8 @@ function Steps({ jobs }: { readonly jobs: readonly JobSplit[] }) {
   const runs = jobs.filter(({ step }) => step === 'run');
   return jobs.map((job) => {
     const [name, text] = job.step === null ? ['Job', ''] : stepTexts[job.step];
-    const meaning = job.step === 'group' ? groupText(job) : text;
+    const meaning =
+      job.step === 'group' ? groupText(job) : job.step === 'scan' ? scanText(job) : text;
     const round = runs.indexOf(job) + 1;
     const link = (
       <a href={links.job(job.job)}>
@@ -184,8 +187,8 @@ export function JobLanes({ id }: { readonly id: string }) {
             <p class="hint">{legend}</p>
             {table && (
               <p>
-                According to the node, this job is the step “{stepTexts[table.step][0]}” on the way
-                to{' '}
+                According to the node, this job is the step “{stepTexts[table.step][0]}”{' '}
+                {table.step === 'scan' ? 'of' : 'on the way to'}{' '}
                 <a href={links.version(table.address, table.version)}>
                   version {figure(table.version)}
                 </a>{' '}

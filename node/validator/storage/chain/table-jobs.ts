@@ -21,7 +21,7 @@ import { keyAfterPrefix, pages, readUint64 } from './records.ts';
 
 const tableJobShape = struct({
   table: addressShape,
-  /** The version that the transition makes if it succeeds. */
+  /** The version that the transition makes if it succeeds, or that the job scans. */
   version: countShape,
   orderedMs: uint(timeMsMax),
   /** The task leaves the state when its job ends, so it is proved when the job is ordered. */
@@ -36,7 +36,14 @@ const tableKey = (table: Uint8Array): Uint8Array => concatBytes(Uint8Array.of(1)
 const listKey = ({ table, orderedMs }: TableJob, id: Uint8Array): Uint8Array =>
   concatBytes(tableKey(table), uint64(orderedMs), id);
 
-/** Lists the jobs of groups by time, so that pruning reads only what it deletes. */
+/** A scan runs beside the transitions, so it is not in their list. */
+const scanKey = (
+  table: Uint8Array,
+  version: number,
+  id: Uint8Array = new Uint8Array(0),
+): Uint8Array => concatBytes(Uint8Array.of(3), table, uint64(version), id);
+
+/** Lists the jobs of groups and scans by time, so that pruning reads only what it deletes. */
 const groupKey = (orderedMs: number, id: Uint8Array = new Uint8Array(0)): Uint8Array =>
   concatBytes(Uint8Array.of(2), uint64(orderedMs), id);
 
@@ -46,24 +53,29 @@ export function tableJobChanges(
   events: readonly LedgerEvent[],
 ): readonly StoreChange[] {
   return events.flatMap((event): StoreChange[] => {
-    if (event.kind !== 'batch-job' && event.kind !== 'group-job') return [];
+    if (event.kind !== 'batch-job' && event.kind !== 'group-job' && event.kind !== 'scan-job')
+      return [];
     const { table, job: id } = event;
     const key = taskKeys.task(id);
     const task = mapGet(map, key);
     // The ledger drops a task at once if ordering it has hit a bug.
     if (task === null) return [];
+    const isScan = event.kind === 'scan-job';
     const job = {
       table,
-      version: tableStore(new StateCursor(map)).head(table).get()!.version + 1,
+      version: isScan
+        ? event.version
+        : tableStore(new StateCursor(map)).head(table).get()!.version + 1,
       orderedMs: header.timeMs,
       proved: { task, proof: proveKey(map, key) },
     };
+    const listed = isScan ? scanKey(table, job.version, id) : listKey(job, id);
     const rows: StoreChange[] = [
       { bucket: 'tableJob', key: jobKey(id), value: tableJobCodec.encode(job) },
-      { bucket: 'tableJob', key: listKey(job, id), value: uint64(header.height) },
+      { bucket: 'tableJob', key: listed, value: uint64(header.height) },
     ];
     // Networks of released rules keep the lanes of groups as long as their blocks.
-    if (event.kind === 'group-job' && featuresOf(header.version ?? 1).certificateLanes)
+    if (event.kind !== 'batch-job' && featuresOf(header.version ?? 1).certificateLanes)
       rows.push({ bucket: 'tableJob', key: groupKey(job.orderedMs, id), value: new Uint8Array(0) });
     return rows;
   });
@@ -74,32 +86,38 @@ export async function readTableJob(store: Store, id: Uint8Array): Promise<TableJ
   return bytes && tableJobCodec.decode(bytes);
 }
 
-/** From the time at which a transition began, up to the block that ended it. */
-export type TransitionSpan = { readonly sinceMs: number; readonly beforeHeight: number };
+/** From the time at which a transition began, up to the block that ended it; or else the scan of a version. */
+export type TransitionSpan =
+  | { readonly sinceMs: number; readonly beforeHeight: number }
+  | { readonly scanned: number };
 
 /** A table runs one transition at a time, so these are the jobs of one transition, in order. */
 export async function listTableJobs(
   store: Store,
   table: Uint8Array,
-  { sinceMs, beforeHeight }: TransitionSpan,
+  span: TransitionSpan,
 ): Promise<readonly Uint8Array[]> {
+  const isScan = 'scanned' in span;
+  const prefix = isScan ? scanKey(table, span.scanned) : tableKey(table);
   const rows = await store.range('tableJob', {
-    from: concatBytes(tableKey(table), uint64(sinceMs)),
-    to: keyAfterPrefix(tableKey(table)),
+    from: isScan ? prefix : concatBytes(prefix, uint64(span.sinceMs)),
+    to: keyAfterPrefix(prefix),
     limit: transitionJobCountMax,
   });
   return rows
-    .filter(([, height]) => readUint64(height) < beforeHeight)
+    .filter(([, height]) => isScan || readUint64(height) < span.beforeHeight)
     .map(([key]) => key.slice(-digestBytes));
 }
 
 /** The keys to delete together with a job. */
 export async function tableJobKeys(store: Store, id: Uint8Array): Promise<readonly Uint8Array[]> {
   const job = await readTableJob(store, id);
-  return job === null ? [] : [jobKey(id), listKey(job, id), groupKey(job.orderedMs, id)];
+  if (job === null) return [];
+  const { table, version, orderedMs } = job;
+  return [jobKey(id), listKey(job, id), scanKey(table, version, id), groupKey(orderedMs, id)];
 }
 
-/** The jobs of groups that were ordered before a time, under rules that let a node forget them. */
+/** The jobs of groups and scans that were ordered before a time, under rules that let a node forget them. */
 export async function* groupJobsBefore(store: Store, timeMs: number): AsyncGenerator<Uint8Array> {
   for await (const page of pages(store, 'tableJob', groupKey(0), groupKey(Math.max(0, timeMs))))
     for (const [key] of page) yield key.slice(-digestBytes);
