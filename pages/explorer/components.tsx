@@ -1,9 +1,11 @@
 /** The components that all pages share. Text from the network goes through `visible` before it is shown. */
+
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { NameView } from '../../node/api-schema/name-view.ts';
 import { cutText, unmistakable, valueText } from '../../node/base/text.ts';
 import { signerId } from '../../node/client/requests/request.ts';
+import { scheduleAccount } from '../../node/client/tables/text.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { tryOrNull } from '../../protocol/errors.ts';
 import { devAccount, devAccountCount } from '../../protocol/receipt/trust/dev-keys.ts';
@@ -214,6 +216,7 @@ export function Signer({ id }: { readonly id: string }) {
 
 export function useAccountName(id: string | undefined): string | undefined {
   const declared = useNetwork().names.find(({ key }) => key === id)?.name;
+  if (id === scheduleAccount) return 'the schedule';
   return id === undefined ? id : (ownNames?.get(id) ?? declared ?? devName(id));
 }
 

@@ -1,4 +1,5 @@
 /** The list of tables, and the page of one: its rows, its terms and its pending approvals. */
+
 import type { TableView } from '../../../node/api-schema/table-views.ts';
 import { batchText, formatText, howMany, stageText } from '../../../node/client/tables/text.ts';
 import { controlText } from '../../../node/verifier/tables/control-text.ts';
@@ -30,6 +31,7 @@ import { Calls, lastTransitions } from './calls.tsx';
 import { Collections } from './collections.tsx';
 import { Operations } from './operations.tsx';
 import { RowGrid, RowLookup, rowCount } from './rows.tsx';
+import { Schedule } from './schedule.tsx';
 import { useTable } from './table-link.tsx';
 import { VersionList } from './version.tsx';
 
@@ -215,6 +217,7 @@ export function TablePage({
         <StoredRows address={address} from={from ?? 0} view={view.data} proved={proved} />
       )}
       {!showsRows && hasDefinition && <Definition table={view.data!} />}
+      {view.data?.schedule && <Schedule table={view.data} />}
       <Checked<TableTerms> title="Terms" from={{ ...proved, reported }}>
         {(terms) => <Terms address={address} terms={terms} />}
       </Checked>
