@@ -349,6 +349,8 @@ export type StoredGroup = VersionFiles & {
   readonly kernelPath: string;
   /** The same for all orders of one run of a group, and for no other. */
   readonly groupId: number;
+  /** A sandbox keeps the rows of a scan apart, so that its slices do not displace the changes of a group. */
+  readonly isScan: boolean;
   /** The changes of the group's earlier orders, which a sandbox asks for a few at a time. */
   readonly changeCount: number;
   readonly changesFrom: (index: number) => readonly RowWrite[];

@@ -37,6 +37,8 @@ export type Duty = {
    * network's price.
    */
   readonly task?: { readonly map: StateMap; readonly price: bigint };
+  /** The lane belongs to a scan, and must not hold up groups. */
+  readonly isScan?: true;
   /** For lane 0 of a group: the lanes of parts that are likely to get a certificate. */
   readonly awaitedLanes?: readonly number[];
 };

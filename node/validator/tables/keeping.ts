@@ -6,6 +6,10 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { isGroup } from '../../../protocol/ledger/tables/order-store.ts';
 import type { TableLaneTask } from '../../../protocol/ledger/tables/run-lane.ts';
 import {
+  type ScheduleEntry,
+  schedulePlace,
+} from '../../../protocol/ledger/tables/schedule-store.ts';
+import {
   type TableHead,
   type TableRun,
   type TableStore,
@@ -121,6 +125,16 @@ export function storingOf(
 ): Extract<TableRun['stage'], { kind: 'storing' }> | null {
   const stage = stateOf(final).run(table).get()?.stage;
   return stage?.kind === 'storing' ? stage : null;
+}
+
+/** The scan of a table whose lanes may still read its version, or null. */
+export function runningScanOf(
+  { chain, rules }: FinalView,
+  table: Uint8Array,
+): ScheduleEntry['scan'] {
+  if (!rules.features.schedule) return null;
+  const scan = schedulePlace(new StateCursor(chain.map), table).get()?.scan;
+  return scan?.result === null ? scan : null;
 }
 
 /** A missing row costs a group a round trip, so all seats keep all of a small table with many writers. */

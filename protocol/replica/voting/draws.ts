@@ -112,6 +112,7 @@ function ownPartOf(
       Math.floor(lifeMs / 2),
     ),
     task: { map: chain.map, price: machinePrice(ledger) },
+    ...(task.kind === 'scan' && { isScan: true as const }),
   };
   return {
     duty,

@@ -10,6 +10,11 @@ import { startTrieSurveyor } from '../../../node/validator/tables/trie/survey.ts
 import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
+import {
+  emptySchedule,
+  type ScheduleEntry,
+  schedulePlace,
+} from '../../../protocol/ledger/tables/schedule-store.ts';
 import { type TableHead, tableStore } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import type { InFormat } from '../../../protocol/table/encoding/rounds.ts';
@@ -19,6 +24,7 @@ import { ChangeWriter, publishVersion, trieSize } from '../../../protocol/table/
 import { inPathOrder } from '../../../protocol/table/trie/path.ts';
 import { grains, spanQuery, TrieView } from '../../../protocol/table/trie/view.ts';
 import { witnessOf } from '../../../protocol/table/trie/witness.ts';
+import { featuresOf } from '../../../protocol/versions.ts';
 import { TableWorld } from './world.ts';
 
 const world = new TableWorld();
@@ -27,6 +33,8 @@ export const loneTable = table;
 const created = world.head(table);
 const keys = world.keys.seat(0);
 const rules = { ...world.rules, seats: [keys], seatSet: hash('dev', 'lone seat') };
+
+const scanningRules = { ...rules, features: featuresOf(8) };
 
 export const linesIn = (view: TrieView): readonly string[] =>
   view.pieces(spanQuery(grains.rows)).map(({ line }) => line!);
@@ -37,6 +45,7 @@ export class TableHistory {
   readonly blobs = new Map<string, Uint8Array>();
   view: TrieView;
   head: InFormat<TableHead, 2>;
+  scan: ScheduleEntry['scan'] = null;
   servesPatches = true;
   servesRows = true;
   witnessBytes = 0;
@@ -72,9 +81,20 @@ export class TableHistory {
     this.views.set(hex(size.root), this.view);
   }
 
+  /** Makes the state have a scan of the head, which has ended if it has a result. */
+  setScan(result: string | null): void {
+    const { root, version } = this.head;
+    const request = { key: '_scans/a', digest: table };
+    const input = { table, root, ...request, createdMs: 0, timeMs: 0, rules: 8 };
+    this.scan = { input, version, job: hash('dev', 'scan'), ...this.scan, result };
+    // The keeper's state is cached for each head.
+    this.head = { ...this.head };
+  }
+
   get map() {
     const cursor = new StateCursor(world.tip.map);
     tableStore(cursor).head(table).set(this.head);
+    if (this.scan !== null) schedulePlace(cursor, table).set({ ...emptySchedule, scan: this.scan });
     return cursor.finish();
   }
 }
@@ -114,7 +134,7 @@ export async function loneKeeper(directory: string, history: TableHistory, limit
   let known = { head: history.head, map: history.map };
   const final = () => {
     if (known.head !== history.head) known = { head: history.head, map: history.map };
-    return { chain: { ...world.tip, map: known.map }, rules };
+    return { chain: { ...world.tip, map: known.map }, rules: history.scan ? scanningRules : rules };
   };
   const keeper = startTrieKeeper({
     store,

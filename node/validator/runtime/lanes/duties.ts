@@ -58,11 +58,19 @@ export type DutiesDeps = {
   readonly waitingCountMax?: number;
 };
 
-type Running = { readonly stop: AbortController; readonly done: Promise<void> };
+type Running = {
+  readonly duty: Duty;
+  readonly stop: AbortController;
+  readonly done: Promise<void>;
+};
+
+const scanTurnPrefix = 'scan/';
+const turnOf = ({ job, isScan }: Duty): string => (isScan ? scanTurnPrefix : '') + hex(job);
 
 /**
  * Creates an empty lane scheduler. Lanes beyond the concurrency limit are queued, and the least recently
- * served job goes next, so a job with many lanes does not hold up other jobs.
+ * served job goes next, so a job with many lanes does not hold up other jobs. Scans get only half of the
+ * places, so that no group waits for a whole scan.
  */
 export function startDuties({ lane, finished, failed, ...limits }: DutiesDeps): Duties {
   const { countMax = laneCountMax, waitingCountMax = waitingLaneCountMax } = limits;
@@ -93,18 +101,21 @@ export function startDuties({ lane, finished, failed, ...limits }: DutiesDeps): 
       leaving.delete(done);
       fill();
     });
-    running.set(duty.key, { stop, done });
+    running.set(duty.key, { duty, stop, done });
   };
+  const mayStart = (turn: string): boolean =>
+    !turn.startsWith(scanTurnPrefix) ||
+    2 * [...running.values()].filter(({ duty }) => duty.isScan).length < countMax;
   const fill = (): void => {
     while (!stopped && running.size + leaving.size < countMax) {
-      const duty = order.next({ begin: true, turn: () => true });
+      const duty = order.next({ begin: true, turn: mayStart });
       if (duty === null) return;
       begin(duty);
     }
   };
   const forget = (key: string): void => {
     const duty = waiting.get(key);
-    if (duty !== undefined) order.drop(hex(duty.job), duty);
+    if (duty !== undefined) order.drop(turnOf(duty), duty);
     waiting.delete(key);
     const active = running.get(key);
     if (active === undefined) return;
@@ -118,7 +129,7 @@ export function startDuties({ lane, finished, failed, ...limits }: DutiesDeps): 
       if (waiting.size >= waitingCountMax)
         failed(new LaneError({ code: 'LANES_FULL', lane: duty.lane, countMax: waitingCountMax }));
       waiting.set(duty.key, duty);
-      order.add(hex(duty.job), duty);
+      order.add(turnOf(duty), duty);
       fill();
     },
     forget,

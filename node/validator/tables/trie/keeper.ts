@@ -21,7 +21,14 @@ import { trieRoot } from '../../../../protocol/table/trie/node.ts';
 import { type TrieQuery, TrieView } from '../../../../protocol/table/trie/view.ts';
 import { answerBytes, pacedWitness } from '../../../../protocol/table/trie/witness.ts';
 import { abortable, runInSlices } from '../../../base/async.ts';
-import { headIn, isReplicated, type ShareDeps, stateOf, storingOf } from '../keeping.ts';
+import {
+  headIn,
+  isReplicated,
+  runningScanOf,
+  type ShareDeps,
+  stateOf,
+  storingOf,
+} from '../keeping.ts';
 import { scheduleTables, type TableSchedule } from '../schedule.ts';
 import type { FetchTimeouts } from '../supply.ts';
 import { copyBucket } from './copy.ts';
@@ -86,7 +93,8 @@ function keptBuckets(deps: TrieKeeperDeps) {
   const reached = new WeakMap<TrieVersions, Pick<TableHead, 'version' | 'root' | 'transitions'>>();
   const versionsOf: TrieKeeper['versionsOf'] = async (table) => {
     const versions = await store.open(table, separatorOf(headOf(table)));
-    const sizes = [headOf(table), storingOf(final(), table), reached.get(versions)];
+    const scanned = runningScanOf(final(), table)?.input;
+    const sizes = [headOf(table), storingOf(final(), table), reached.get(versions), scanned];
     versions.needed = sizes.flatMap((size) => size?.root ?? []);
     return versions;
   };
@@ -232,7 +240,9 @@ async function ownView(
   const stored = finalState().head(table).get();
   if (stored === null || stored.isDeleted || separatorOf(stored) !== separator) return null;
   const of = await following(table);
-  if (sameBytes(root, head.root) && of.versions.get(root) === null) await follower.reach(of, head);
+  // After a restart, the version of a scan can be on the way to the head.
+  const isOnTheWay = isLane || sameBytes(root, head.root);
+  if (isOnTheWay && of.versions.get(root) === null) await follower.reach(of, head);
   const version = of.versions.get(root);
   return version && (isLane ? of.versions.laneView(version) : of.versions.view(version));
 }

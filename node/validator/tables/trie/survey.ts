@@ -6,6 +6,7 @@
  */
 import { mark } from '../../../../protocol/assert.ts';
 import { type Hex, hex, sameBytes, unhex } from '../../../../protocol/bytes.ts';
+import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
@@ -18,6 +19,7 @@ import {
   type FinalView,
   type FormatKeeping,
   headIn,
+  runningScanOf,
   type ShareDeps,
   stateOf,
 } from '../keeping.ts';
@@ -93,6 +95,13 @@ async function survey(deps: SurveyDeps, table: Uint8Array, ask: AskSeat) {
   return { view, claims, buckets, filled, leaving, versions };
 }
 
+/** Whether a scan has begun under earlier seats. New holders copy only the head, so they lack its version. */
+function hasEarlierScan(view: FinalView, table: Uint8Array): boolean {
+  const scan = runningScanOf(view, table);
+  const plan = scan && new StateCursor(view.chain.map).job(scan.job)?.plan;
+  return plan != null && !sameBytes(plan.seatSetHash, view.rules.seatSet);
+}
+
 /** Returns whether this node then keeps nothing but its share. @see spec/protocol/storage.md B42 */
 async function release(deps: SurveyDeps, table: Uint8Array): Promise<boolean> {
   const { store, pageStore, keys, final } = deps;
@@ -104,8 +113,9 @@ async function release(deps: SurveyDeps, table: Uint8Array): Promise<boolean> {
   // If the seats have changed meanwhile, the answers may have come from former holders.
   if (formatOf(head) !== 2 || !sameBytes(rules.seatSet, final().rules.seatSet)) return false;
   mark('B42');
+  const mayHandOver = !hasEarlierScan(final(), table);
   const handedOver = leaving.filter(
-    (at) => buckets[at]!.having.length === buckets[at]!.holders.length,
+    (at) => mayHandOver && buckets[at]!.having.length === buckets[at]!.holders.length,
   );
   if (handedOver.length > 0) versions.release(versions.get(head.root), handedOver);
   const isSafe = buckets.every(({ holders, having }) => 2 * having.length > holders.length);

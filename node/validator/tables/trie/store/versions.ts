@@ -162,7 +162,11 @@ export class TrieVersions {
   #noteEntry({ root, offset, length }: RootEntry): void {
     this.#index.delete(byteText(root));
     this.#index.set(byteText(root), { offset, length });
-    if (this.#index.size > indexedCountMax) this.#index.delete(this.#index.keys().next().value!);
+    if (this.#index.size <= indexedCountMax) return;
+    // A long scan needs a version that many others have followed.
+    const needed = this.needed.map((one) => byteText(one));
+    for (const name of this.#index.keys())
+      if (!needed.includes(name) && this.#index.delete(name)) return;
   }
 
   /** The chunk has the version's buckets, and then the copies of those that it lacks. Its text is their number. */

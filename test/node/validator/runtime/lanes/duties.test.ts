@@ -74,6 +74,19 @@ describe('the lanes of a node', () => {
     expect(duties.waiting()).toEqual([]);
   });
 
+  test('leave half of their places to other work than scans', async () => {
+    const { duties, began, letGo } = scene({ countMax: 4 });
+    for (const name of 'abcd') duties.execute({ ...dutyOf(name, 0), isScan: true });
+    for (const name of 'xy') duties.execute(dutyOf(name, 0));
+    expect(began).toEqual(['a/0', 'b/0', 'x/0', 'y/0']);
+    await letGo('x/0');
+    expect(began).toHaveLength(4);
+    duties.forget('c/0');
+    await letGo('a/0');
+    expect([began.slice(4), duties.waiting()]).toEqual([['d/0'], []]);
+    await duties.stop();
+  });
+
   test('report why they are waiting', async () => {
     const { duties } = scene({ countMax: 1 });
     for (let lane = 0; lane < 3; lane++) duties.execute(dutyOf('a', lane));

@@ -7,13 +7,17 @@ import { answerTrieRequest } from '../../../../../node/validator/tables/trie/req
 import { startTrieSurveyor } from '../../../../../node/validator/tables/trie/survey.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
+import { StateCursor } from '../../../../../protocol/ledger/state.ts';
+import { featuresOf } from '../../../../../protocol/versions.ts';
 import { TableHistory, loneTable as table } from '../../../../support/tables/lone-keeper.ts';
 import { TableWorld } from '../../../../support/tables/world.ts';
 
 const world = new TableWorld();
 const history = new TableHistory();
 history.change([['a', 1]]);
-const { head, map } = history;
+const { head, map: quietMap } = history;
+history.setScan(null);
+const scanningMap = history.map;
 const holders = holdersOfIndex({ ...head, table }, world.rules)[0]!;
 
 /** The answers of the three holders of bucket 0. All seats have the other buckets, unless they are silent. */
@@ -25,14 +29,20 @@ test.each([
   ['ahead lacks lacks', { settles: false, releases: false }],
   ['has behind lacks', { settles: false, releases: false }],
   ['has has replaced', { settles: false, releases: false }],
+  ['has has has during a scan of these seats', { settles: true, releases: true }],
+  ['has has has during a scan of earlier seats', { settles: true, releases: false }],
 ])('the holders answer: %s', async (words, expected) => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
   const stopped = new AbortController();
   onTestFinished(() => {
     stopped.abort();
     vi.useRealTimers();
+    vi.restoreAllMocks();
   });
-  let { rules } = world;
+  let rules = { ...world.rules, features: featuresOf(8) };
+  const map = words.includes('scan') ? scanningMap : quietMap;
+  const seatSetHash = words.includes('earlier') ? hash('dev', 'earlier seats') : rules.seatSet;
+  vi.spyOn(StateCursor.prototype, 'job').mockReturnValue({ plan: { seatSetHash } } as never);
   const ask = async (key: string, body: Uint8Array) => {
     const seat = rules.seats.findIndex(({ publicKey }) => hex(publicKey) === key);
     const word = words.split(' ')[holders.indexOf(seat)];

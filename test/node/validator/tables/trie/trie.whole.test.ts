@@ -4,10 +4,10 @@
 // is a copy of the folder in which the unflushed bytes are cut off or garbled.
 import { cpSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
 import { retiredMs } from '../../../../../node/validator/tables/page-store/page-store.ts';
-import { idleMs } from '../../../../../node/validator/tables/trie/store/versions.ts';
+import { bucketsIn, idleMs } from '../../../../../node/validator/tables/trie/store/versions.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { hash } from '../../../../../protocol/crypto/hash.ts';
 import { type Stream, stream } from '../../../../../protocol/crypto/stream.ts';
@@ -20,6 +20,7 @@ import {
   loneKeeper,
   TableHistory,
 } from '../../../../support/tables/lone-keeper.ts';
+import { viewOfLines } from '../../../../support/tables/trie-model.ts';
 
 const root = temporaryFolder('tries');
 afterAll(() => removeTemporaryFolder(root));
@@ -323,6 +324,68 @@ test('under steady writes, the files stay within the bound of B44 plus the limit
 
 test('twin: they do not if no segment ever ends', async () => {
   expect(await growthOf({ segmentBytes: 2 ** 30 })).toBeGreaterThan(5);
+});
+
+describe('the version of a scan', () => {
+  /** Replaces all rows many times, and deletes every segment that is retired. */
+  async function overwrite(history: TableHistory, seat: LoneKeeper): Promise<void> {
+    for (const step of range(8)) {
+      history.change(numbered(300, `${history.head.version} ${step}`.padEnd(100)));
+      await seat.hold();
+      await seat.flush();
+    }
+  }
+
+  test('survives later versions, compaction, a restart and a jump of time, until the scan has ended', async () => {
+    const { history, folder, seat } = await filled(600);
+    const scanned = { root: history.head.root, lines: linesIn(history.view) };
+    history.setScan(null);
+    await overwrite(history, seat);
+    await seat.close();
+    const restarted = await open(folder, history);
+    await overwrite(history, restarted);
+    for (const days of [1, 2, 3]) await restarted.flush(seat.timeMs + days * retiredMs);
+    expect(await restarted.lines(scanned.root)).toEqual(scanned.lines);
+    history.setScan('{"totals":{}}');
+    await overwrite(history, restarted);
+    expect(await restarted.lines(scanned.root)).toBeNull();
+    expect([seat.counts.damaged, restarted.counts.damaged]).toEqual([0, 0]);
+  });
+
+  test('stays in the index, however many versions follow', async () => {
+    const { history, seat } = await filled(10);
+    const { root: unneeded } = history.head;
+    history.change([['k0', 1]]);
+    history.setScan(null);
+    const scanned = { root: history.head.root, lines: linesIn(history.view) };
+    for (const value of [2, 3]) {
+      history.change([['k0', value]]);
+      await seat.hold();
+    }
+    const versions = await seat.versions();
+    for (let at = 0; versions.indexedCount > at - 10; at++) {
+      const view = viewOfLines([`["k",${at}]`], null);
+      versions.put(view.root, bucketsIn(view));
+    }
+    expect([await seat.lines(unneeded), await seat.lines(scanned.root)]).toEqual([
+      null,
+      scanned.lines,
+    ]);
+  });
+
+  test('is read from the own disk by a lane that starts before the seat has followed the patches', async () => {
+    const { history, seat } = await filled(100);
+    history.change([['k0', 1]]);
+    history.setScan(null);
+    const scanned = { root: history.head.root, lines: linesIn(history.view) };
+    history.change([['k0', 2]]);
+    history.servesRows = false;
+    const read = seat.read(history, scanned.root);
+    const queries = [spanQuery(grains.rows)];
+    expect(await seat.keeper.open(read, queries)).toBeNull();
+    const view = await seat.keeper.open({ ...read, isLane: true }, queries);
+    expect(linesIn(view!)).toEqual(scanned.lines);
+  });
 });
 
 test('an idle table that has shrunk gives its space back, after a day', async () => {
