@@ -100,7 +100,7 @@ export function certifiedCaseOf(seed: number): CertifiedCase {
   };
 }
 
-function planOf(one: CertifiedCase): Plan {
+export function certifiedPlanOf(one: CertifiedCase): Plan {
   const { seed, seats, switches } = one;
   const { below } = chance(seed, 'certified plan');
   const nodes = Array.from({ length: seats }, (_, node) => node);
@@ -174,7 +174,7 @@ export function runCertified(one: CertifiedCase, machine: Ruleset): CertifiedOut
   let hasSwitched = !one.switches;
   // Until a switch, tasks are long enough for a transition to span it.
   const world = new World({
-    ...planOf(one),
+    ...certifiedPlanOf(one),
     machine,
     roles: new Map(
       [...faulty].map(([seat, conduct]) => [seat, conduct === 'silent' ? conduct : 'scripted']),
