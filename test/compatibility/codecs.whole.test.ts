@@ -1,6 +1,7 @@
 // Goal: every encoding with several layouts accepts, returns and rejects what it did in release 0.8.
 // Method: draw valid values from the released shapes, damage their structure or their bytes, and give them to
 // the released codec and to the current one. The current one may add tags, but changes no field.
+// It may differ only where the released one refuses what rules 8 add.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -70,6 +71,25 @@ function genesisWire(d: Draw, shape: Shape<unknown>) {
   return shape.write({ ...genesis, ...(hasLast && { admits: d.flag(), tableBytes: 2 ** 30 }) });
 }
 
+/**
+ * The released refusals that rules 8 can change. The current codec must refuse such an input too, unless it
+ * finds one of their additions in it.
+ */
+const laterLayouts: Readonly<Record<string, RegExp>> = {
+  group: /^group\.(terms: expected 7|result: expected 6) fields$/,
+  log: /^group log\.terms: expected 7 fields$/,
+  result: /^group result: expected 6 fields$/,
+  task: /^task: expected one of /,
+  job: /^job record\.tier: expected one of /,
+};
+
+function usesRules8(value: unknown): boolean {
+  const { kind, tier, schedule, terms, result } = Object(value);
+  return Boolean(
+    kind === 'scan' || tier === 'scan' || schedule || terms?.schedule || result?.schedule,
+  );
+}
+
 /** Returns how many inputs were accepted and rejected. */
 function compare<Released, Now>(name: string, released: Codec<Released>, now: Codec<Now>) {
   const counts = { accepted: 0, rejected: 0 };
@@ -81,7 +101,10 @@ function compare<Released, Now>(name: string, released: Codec<Released>, now: Co
     const flipped = valid.with(d.below(valid.length), d.below(256));
     for (const bytes of [valid, flipped, writePlain(mutatedWire(d, wire))]) {
       const expected = answerOf(released, bytes);
-      expect(answerOf(now, bytes), hex(bytes)).toMatchObject(expected);
+      const found = answerOf(now, bytes);
+      if (!laterLayouts[name]?.test(expected.message ?? ''))
+        expect(found, hex(bytes)).toMatchObject(expected);
+      else if (!usesRules8(found.value)) expect(found.code, hex(bytes)).toMatch(/^CODEC_/);
       counts['code' in expected ? 'rejected' : 'accepted']++;
     }
   }

@@ -163,27 +163,27 @@ test('if f false signers go silent after a switch, the chain halts until a quoru
 });
 
 test.each([2, 4])(
-  'from rules %i, a node without version 8 stops once it is final, even if far behind',
+  'from rules %i, a node without version 9 stops once it is final, even if far behind',
   (version) => {
-    const later = { release: 'later', ready: 8 } as const;
+    const later = { release: 'later', ready: 9 } as const;
     const scene = switchWorld({ seats: 7 }, { version, newcomers: 1 }, (at) =>
       at < 6 ? later : {},
     );
     scene.world.bury(scene.world.nodes[7]!);
     expect(reaches(scene, 3)).toBe(true);
-    expect([...scene.stopped]).toEqual([[6, 8]]);
+    expect([...scene.stopped]).toEqual([[6, 9]]);
     // After a restart, the node gets the same notice again.
     for (const at of [6, 7]) scene.restart(at, {});
     scene.world.run(60_000, () => scene.stopped.size === 2);
     expect(scene.stopped).toEqual(
       new Map([
-        [6, 8],
-        [7, 8],
+        [6, 9],
+        [7, 9],
       ]),
     );
     scene.restart(6, later);
     expect(reaches(scene, scene.top(0).epoch + 1)).toBe(true);
-    expect([versionsOf(scene).slice(0, 7), scene.violations()]).toEqual([Array(7).fill(8), []]);
+    expect([versionsOf(scene).slice(0, 7), scene.violations()]).toEqual([Array(7).fill(9), []]);
   },
 );
 

@@ -13,12 +13,11 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { allTableBytesMax } from '../../../protocol/params.ts';
-import { defaultRules, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, isReleasedVersion, latestRules } from '../../../protocol/versions.ts';
 import { daysText, spaceText } from '../../api-schema/table-space-text.ts';
 import { checkNewNetworkRules } from '../../base/new-network-rules.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
 import { spanText } from '../../base/text.ts';
-import { warnIfUnreleased } from '../../base/unreleased-rules.ts';
 import { defaultFee } from '../../program/fuel.ts';
 import { withClosedMark } from '../../validator/operator/closed-mark.ts';
 import { defineCommand } from '../frame/command.ts';
@@ -150,6 +149,11 @@ export const genesisNew = defineCommand({
     const isFree =
       values.contracts === 'none' && values.account.every((one) => /=[0,]+$/.test(one));
     const rules = values.rules ?? (isFree ? freeRules : defaultRules);
+    if (!isReleasedVersion(rules))
+      throw usageError(
+        `rules ${rules} are not released, so only a development network can have them`,
+        `Leave out --rules, or run \`anwansi dev --rules ${rules}\`.`,
+      );
     if (!isFree || rules !== freeRules) checkNewNetworkRules(rules);
     if (isFree) checkFreeNetwork(rules, values);
     const leastFee =
@@ -214,7 +218,6 @@ export const genesisNew = defineCommand({
       );
     if (values.contracts === 'fees')
       for (const note of await supplyNotes(genesis)) output.note(note);
-    warnIfUnreleased(rules, output.warn);
     if (!isFree) output.note(tableSpaceNote(genesis));
     const safe = safeBond(genesis.accounts, seats.length);
     if ('epochMs' in epochs && !admits && isFunded && genesis.leastBond! < safe)

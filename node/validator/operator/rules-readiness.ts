@@ -7,7 +7,8 @@
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
-import { rulesVersions } from '../../../protocol/versions.ts';
+import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
+import { isReleasedVersion, rulesVersions } from '../../../protocol/versions.ts';
 import { readBounded, removeWhole, writeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { savedText } from '../../base/saved-text.ts';
@@ -25,8 +26,11 @@ export function checkUpgrade(genesis: Genesis, to: number): void {
   const { version: from } = genesis;
   if (!hasEpochs({ genesis }))
     throw new OperatorError({ code: 'NETWORK_RULES_FIXED', version: from });
-  if (isUpgrade(from, to)) return;
-  const possible = rulesVersions.filter((one) => isUpgrade(from, one));
+  // Rules that may still change are only for development networks.
+  const isPossible = (version: number): boolean =>
+    isUpgrade(from, version) && (isReleasedVersion(version) || isDevGenesis(genesis));
+  if (isPossible(to)) return;
+  const possible = rulesVersions.filter(isPossible);
   throw new OperatorError({ code: 'NETWORK_RULES_UNSUPPORTED', from, to, possible });
 }
 

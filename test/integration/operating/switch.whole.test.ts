@@ -23,11 +23,11 @@ test('dev --upgrade switches to the latest released rules, and node rules handle
   await until('the rules change', async () => (await client.status()).rules === 7);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
     version: 7,
-    latest: 7,
+    latest: 8,
     ready: [],
   });
   expect((await runWords(commands, words(`node rules --api ${first.api}`))).out).toContain(
-    'the node supports 1 to 7\n',
+    'the node supports 1 to 8\n',
   );
   expect((await first.stop()).exitCode).toBe(0);
 
@@ -51,11 +51,12 @@ test('dev --upgrade switches to the latest released rules, and node rules handle
         directory,
       })
     ).err;
-  expect(await printed(8)).toContain('can change to rules 4 or 5 or 6 or 7, not to 8');
+  expect(await printed(9)).toContain('can change to rules 4 or 5 or 6 or 7 or 8, not to 9');
+  expect(await printed(8)).toContain('rules 8 are not released');
   expect(await printed(2)).toContain('has run rules 2 since its start');
   expect(await printed(7)).not.toContain('not released');
   expect(await rules('--ready 4')).toEqual({ own: 4 });
-  for (const version of [2, 3, 8])
+  for (const version of [2, 3, 9])
     expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');
   expect(await rules('--ready four')).toBe('USAGE');
   expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
@@ -71,20 +72,20 @@ test('unknown rules, and old ones for a new network, are refused in commands, in
     return [exitCode, JSON.parse(Buffer.from(out).toString()).errors[0].code];
   };
   const genesis = genesisCodec.decode(bytesOf('net-3', 'genesis.cbor'));
-  writeFileSync(join(directory, 'eight.cbor'), genesisCodec.encode({ ...genesis, version: 8 }));
+  writeFileSync(join(directory, 'nine.cbor'), genesisCodec.encode({ ...genesis, version: 9 }));
   const refusals = {
-    'dev --rules 8': 'USAGE',
-    'run primes --rules 8': 'USAGE',
-    'genesis new --rules 8': 'USAGE',
+    'dev --rules 9': 'USAGE',
+    'run primes --rules 9': 'USAGE',
+    'genesis new --rules 9': 'USAGE',
     'dev --rules 6': 'NETWORK_RULES_TOO_OLD',
     'dev --rules 6 --data-dir six': 'NETWORK_RULES_TOO_OLD',
     'run primes --params {"from":0,"to":9} --rules 6': 'NETWORK_RULES_TOO_OLD',
-    'node start --observer --data-dir eight --genesis eight.cbor': 'GENESIS_VERSION',
+    'node start --observer --data-dir nine --genesis nine.cbor': 'GENESIS_VERSION',
   };
   for (const [line, code] of Object.entries(refusals))
     expect(await real(line), line).toEqual([2, code]);
-  await expect(async () => startNetwork({ rules: 8 })).rejects.toThrow(
-    'rules: expected a version up to 7, not 8',
+  await expect(async () => startNetwork({ rules: 9 })).rejects.toThrow(
+    'rules: expected a version up to 8, not 9',
   );
   await expect(startNetwork({ rules: 6 })).rejects.toMatchObject({ code: 'NETWORK_RULES_TOO_OLD' });
   expect(existsSync(join(directory, 'six'))).toBe(false);

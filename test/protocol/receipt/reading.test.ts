@@ -77,7 +77,7 @@ describe('trust', () => {
     world.block();
     const [id] = world.run([world.job(smallProgram)]);
     const issued = issueReceipt(world.pieces(id!));
-    const other = genesisCodec.encode({ ...genesis, version: 8 });
+    const other = genesisCodec.encode({ ...genesis, version: 9 });
     const bytes = receiptCodec.encode({ ...issued, genesis: other });
     const trust = checkpointOf(world.genesis, devPolicy);
     const audit = auditReceipt(bytes, trust, { suite: keys.suite });
@@ -220,7 +220,7 @@ describe('reading', () => {
     for (const bare of none) expect(codes(bare)).toBe('cannot-tell unknown RECEIPT_NOT_A_RECEIPT');
     const version = (...written: number[]): Uint8Array =>
       Uint8Array.from([...bytes.subarray(0, 17), ...written, ...bytes.subarray(18)]);
-    for (const other of [version(8), version(24, 200), version(25, 1, 0), version(26, 0, 1, 0, 0)])
+    for (const other of [version(9), version(24, 200), version(25, 1, 0), version(26, 0, 1, 0, 0)])
       expect(codes(other)).toBe('cannot-tell unknown RECEIPT_VERSION');
     expect(codes(version(27, 0, 0, 0, 0, 0, 0, 0, 1))).toContain('RECEIPT_NOT_A_RECEIPT');
     expect(codes(version(24))).toContain('RECEIPT_VERSION');

@@ -62,7 +62,7 @@ describe('bytes', () => {
   });
 
   test('of another version give cannot-tell', () => {
-    for (const given of [version(0), version(8), version(23), version(24, 99), version(25, 1, 0)]) {
+    for (const given of [version(0), version(9), version(23), version(24, 99), version(25, 1, 0)]) {
       expect(told(given)).toBe('cannot-tell STATE_PROOF_VERSION');
       expect(proofKindOf(given)).toBe('state-proof');
     }

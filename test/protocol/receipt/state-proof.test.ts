@@ -161,7 +161,7 @@ describe('trust', () => {
 
   test('in a network of another version: cannot tell', () => {
     const { keys, genesis } = fakeWorld(4);
-    const later = new LedgerWorld(keys, { ...genesis, version: 8 });
+    const later = new LedgerWorld(keys, { ...genesis, version: 9 });
     asRelease('later', () => later.block());
     const proof = proofOf(later, account);
     expect(auditOf(later, proof).code).toBe('STATE_PROOF_VERSION');

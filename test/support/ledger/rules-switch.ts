@@ -7,12 +7,12 @@ import { changingGenesis } from './changing-world.ts';
 import { devWorld, type LedgerWorld } from './world.ts';
 
 /**
- * The versions that each release supports. The last is its latest, and version 8 has the same features.
+ * The versions that each release supports. The last is its latest, and version 9 has the same features.
  */
 export const releases = {
   earlier: [1, 2, 3],
-  this: [1, 2, 3, 4, 5, 6, 7],
-  later: [1, 2, 3, 4, 5, 6, 8, 7],
+  this: [1, 2, 3, 4, 5, 6, 7, 8],
+  later: [1, 2, 3, 4, 5, 6, 7, 9, 8],
 } as const;
 export type Release = keyof typeof releases;
 

@@ -34,7 +34,7 @@ async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
 test('reports nothing without epochs, or for versions that are not newer', async () => {
   const nothing = { texts: [], warnings: [], finding: undefined };
   expect(await seen([4], hiddenWorld(7, 1, { version: 2 }))).toEqual(nothing);
-  expect(await seen([1, 2])).toEqual({ ...nothing, latest: 7 });
+  expect(await seen([1, 2])).toEqual({ ...nothing, latest: 8 });
 });
 
 test('does not warn about rules that this software supports', async () => {
@@ -49,6 +49,7 @@ test('does not warn about rules that this software supports', async () => {
 test('suggests the latest released rules once a seat is ready for them', async () => {
   expect((await seen([6])).finding?.remedy).toBe('To agree: anwansi node rules --ready 6');
   expect((await seen([7])).finding?.remedy).toBe('To agree: anwansi node rules --ready 7');
+  expect((await seen([8])).finding?.remedy).toBe('Nothing to do.');
 });
 
 test('warns about unsupported rules, even if supported ones are announced too', async () => {

@@ -172,6 +172,7 @@ test('a network has a minimum fee, and old rules are refused unless it is free',
     [[...free, '--table-bytes', '10'], '--table-bytes is not possible in a free network'],
     [[...free, '--rules', '6'], 'NETWORK_RULES_TOO_OLD'],
     [[...words, '--rules', '1'], 'NETWORK_RULES_TOO_OLD'],
+    [[...words, '--rules', '8'], 'only a development network can have them'],
   ] as const) {
     const { exitCode, err } = await run(['genesis', 'new', '--force', ...refused]);
     expect([exitCode, err]).toEqual([2, expect.stringContaining(because)]);
@@ -351,10 +352,10 @@ test('a genesis with any byte changed is rejected or has a different network id'
   }
   writeFileSync(file, new Uint8Array(2 ** 21));
   await expect(readGenesis(file)).rejects.toMatchObject({ code: 'GENESIS_MALFORMED' });
-  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 8 }));
+  writeFileSync(file, genesisCodec.encode({ ...genesis, version: 9 }));
   await expect(readGenesis(file)).rejects.toMatchObject({
     code: 'GENESIS_VERSION',
-    message: expect.stringMatching(/protocol version 8; .* version 7$/),
+    message: expect.stringMatching(/protocol version 9; .* version 8$/),
   });
   const twice = { ...genesis, seats: [...genesis.seats.slice(0, 3), genesis.seats[0]!] };
   writeFileSync(file, genesisCodec.encode(twice));

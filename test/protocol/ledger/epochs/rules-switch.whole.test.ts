@@ -99,7 +99,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
       'no seat': switchItem(world, { seats: [1, 2, 3, 4, 5, 7] }),
       'for the epoch before': switchItem(world, { epoch: 0 }),
       'for the epoch after': switchItem(world, { epoch: 2 }),
-      'for another version': { ...switchItem(world, { version: 8 }), version: 4 },
+      'for another version': { ...switchItem(world, { version: 9 }), version: 4 },
       'signed by another seat': {
         ...valid,
         signers: [{ ...first!, signature: others[0]!.signature }, ...others],
@@ -120,7 +120,7 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     nextEpoch(world);
     expect(refusal(switchItem(world)), 'in the second block').toBe('BLOCK_SWITCH');
     closeEpoch(world);
-    for (const other of [1, 2, 3, 8])
+    for (const other of [1, 2, 3, 9])
       expect(refusal(switchItem(world, { version: other })), `${other}`).toBe('BLOCK_SWITCH');
     const valid = switchItem(world);
     expect(verdictOn(world, [valid], { items: [valid, valid] })).toBe('BLOCK_ITEM_MALFORMED');
@@ -137,12 +137,12 @@ describe.each([2, 3])('a ledger of rules %i', (version) => {
     const valid = switchItem(world);
     expect(verdictOn(world, [], { version: 4 })).toBe('BLOCK_RULES');
     expect(verdictOn(world, [valid], { version: null })).toBe('BLOCK_RULES');
-    expect(verdictOn(world, [valid], { version: 8 })).toBe('BLOCK_RULES_UNKNOWN');
+    expect(verdictOn(world, [valid], { version: 9 })).toBe('BLOCK_RULES_UNKNOWN');
     switchRules(world);
     expect(verdictOn(world, [])).toBe('version 4');
     expect(verdictOn(world, [], { version: null })).toBe('BLOCK_RULES');
-    expect(verdictOn(world, [], { version: 8 })).toBe('BLOCK_RULES_UNKNOWN');
-    expect(asRelease('later', () => verdictOn(world, [], { version: 8 }))).toBe('BLOCK_RULES');
+    expect(verdictOn(world, [], { version: 9 })).toBe('BLOCK_RULES_UNKNOWN');
+    expect(asRelease('later', () => verdictOn(world, [], { version: 9 }))).toBe('BLOCK_RULES');
   });
 
   test('accepts rules 4 transactions only after the switch', () => {
