@@ -31,6 +31,7 @@ test.each([
   'time',
   'orders',
   'certificates',
+  'scans',
   'machine',
   'stages',
   'signatures',

@@ -463,7 +463,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     const late = proofOf(world, stateKeys.epoch());
     const files = [
       ...ids.map((id) => receiptCodec.encode(issueReceipt(world.pieces(id)))),
-      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 8 })].map((one) =>
+      ...[early, late, { ...late, version: 2 }, resigned(world, { version: 9 })].map((one) =>
         stateProofCodec.encode(one),
       ),
     ].map((bytes, at): Case => [`${at}`, bytes]);
@@ -662,6 +662,7 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
       'trie',
       'time',
       'orders',
+      'scans',
       'machine',
       'stages',
       'attestations',

@@ -14,6 +14,7 @@ import { keyShape, methodsShape, tagShape } from '../../protocol/machine/value.t
 import { projectFiles } from '../support/project-files.ts';
 import { sevenTypes } from '../support/spec/certificate-cases.ts';
 import { machineTypes } from '../support/spec/machine-cases.ts';
+import { eightTypes } from '../support/spec/schedule-cases.ts';
 import { sixTypes, tableTypes, trieTypes } from '../support/spec/table-cases.ts';
 import { fourTypes, wireTypes } from '../support/spec/wire-cases.ts';
 import { withoutTags } from '../support/spec/wire-of-form.ts';
@@ -44,7 +45,10 @@ const within: Readonly<Record<string, readonly [string, ...Step[]]>> = {
   'table failure': ['transition', 'outcome', 'failure'],
   'waiting order': ['group log in rules 7', 'orders', 0],
   'ended order': ['order in rules 6'],
-  terms: ['group log in rules 7', 'terms'],
+  terms: ['group log in rules 8', 'terms'],
+  'schedule terms': ['group log in rules 8', 'terms', 'schedule'],
+  'scan input': ['table schedule', 'scan', 'input'],
+  report: ['group result in rules 8', 'schedule'],
   result: ['group result in rules 6', 'results', 0],
   profile: ['group result in rules 7', 'profile'],
   signer: ['block item in rules 4', 'signers', 0],
@@ -91,6 +95,7 @@ function find(type: string): Found {
     ...trieTypes,
     ...sixTypes,
     ...sevenTypes,
+    ...eightTypes,
   ].find((one) => one.name === name)!;
   const encodedFields = (from: unknown): Fields => withoutTags(from, codec.shape) as Fields;
   const read = (from: unknown): Fields | null =>
@@ -224,6 +229,7 @@ test('every struct that another implementation must read has a table', () => {
     'receipt',
     'state proof',
     'ready',
+    'table schedule',
     ...['table', 'table page', 'transition', 'table proof', 'table history', 'table patch'],
     ...Object.keys({ ...within, ...added }),
   ];

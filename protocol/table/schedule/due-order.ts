@@ -6,6 +6,7 @@
 
 import { mark } from '../../assert.ts';
 import { sameBytes } from '../../bytes.ts';
+import type { JsonFields } from '../../machine/json.ts';
 import {
   orderCharges,
   scheduleTermsOf,
@@ -22,7 +23,7 @@ import { canonicalText, isKey, parseJsonText, quoted, utf8Length } from '../row.
 import { rowCost, type TransactCost } from '../transact/message.ts';
 import { parseOutcome } from '../transact/outcomes.ts';
 import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
-import { type JsonFields, runOwnCall, storedCallOf } from './own-call.ts';
+import { runOwnCall, storedCallOf } from './own-call.ts';
 import { digestOfRow, firstRowOf, rowOfKey, timeOfCall } from './schedule.ts';
 
 export const dueCallLimits = { fuel: 2n ** 29n, limit: 2n ** 30n } as const;

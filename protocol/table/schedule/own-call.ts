@@ -1,5 +1,6 @@
 /** Runs one call that a table makes to its own program: a scheduled call, a finish, or a slice of a scan. */
 import { unlessThrown } from '../../errors.ts';
+import type { JsonFields } from '../../machine/json.ts';
 import { scheduleWriter } from '../encoding/schedule.ts';
 import { TableFault, tableFailure } from '../failure.ts';
 import type { TableWork } from '../host.ts';
@@ -10,8 +11,6 @@ import { failed } from '../transact/output.ts';
 import { OrderRows } from '../transact/rows.ts';
 import type { SequenceResult } from '../transact/sequence.ts';
 import type { TrieOverlay, TrieRow } from '../trie/overlay.ts';
-
-export type JsonFields = Readonly<Record<string, unknown>>;
 
 export function isJsonObject(value: unknown): value is JsonFields {
   return typeof value === 'object' && value !== null && !Array.isArray(value);

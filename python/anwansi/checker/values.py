@@ -466,11 +466,23 @@ table_change = union(
     order=extended(dict(table=key, **order_fields), large, entry_point, order_hints),
     convert=struct(table=key, tag=tokens, budget=tokens))
 patch_name = dict(patch=maybe(cid))
+scan_request, slice_count = dict(key=utf8(200, 1), digest=digest), uint(16_384, 1)
+scan = dict(input=struct(table=key, root=cid, **scan_request, createdMs=time, timeMs=time,
+                         rules=uint(255, 8)), version=count)
+scan_result = utf8(12_304, 1)
+schedule_terms = struct(isActive=flag, slicesMax=maybe(uint(16_384)),
+                        scanned=maybe(struct(**scan, result=scan_result)))
+schedule_report = struct(dueMs=maybe(time), lines=maybe(struct(cid=cid, bytes=uint(48_640, 1))),
+                         scan=maybe(struct(**scan_request, slices=slice_count, isStarted=flag)))
+table_schedule = struct(
+    dueMs=maybe(time), slices=maybe(slice_count),
+    scan=maybe(struct(**scan, job=digest, result=maybe(scan_result))), failedScans=uint(9),
+    failedOrders=uint(9), tag=maybe(tokens), pausedUntilMs=time, tick=maybe(count))
 group_terms = extended(
     dict(table=key, root=cid, version=count, timeMs=time, rate=tokens, price=tokens,
          room=uint(2**52)),
     dict(format=uint(2, 1), **patch_name), dict(owners=many(key, 16, 1), createdMs=time),
-    dict(rules=uint(255, 7), isSealed=flag))
+    dict(rules=uint(255, 7), isSealed=flag), dict(schedule=schedule_terms))
 group_log = extended(dict(terms=group_terms, orders=many(waiting_order, 256, 1)),
                      dict(outcomes=many(data(2**22, 0), 256, 1)))
 order_result = extended(dict(
@@ -479,8 +491,16 @@ order_result = extended(dict(
 group_profile = struct(
     calls=uint(2**32, 1), fuel=uint(2**40), reads=uint(2**32), conflicts=uint(2**32),
     keys=many(struct(key=utf8(200), count=uint(2**32)), 3))
-group_result = extended(dict(**table_size, log=log_name, results=many(order_result, 256, 1)),
-                        patch_name, dict(profile=group_profile))
+group_fields = dict(**table_size, log=log_name, results=many(order_result, 256, 1))
+unreported = extended(group_fields, patch_name, dict(profile=group_profile))
+reported = struct(**group_fields, **patch_name, profile=maybe(group_profile), schedule=schedule_report)
+
+
+def group_result(wire):
+    # The profile can be null only before a report (SC8).
+    return (reported if type(wire) is list and len(wire) == len(reported.fields) else unreported)(wire)
+
+
 gathered = union(
     done=extended(dict(**table_size, parts=many(cid, 64), messages=count, partBytes=count,
                        refusals=maybe(cid), refused=count), patch_name),
@@ -598,6 +618,7 @@ types = {
     'table change': Type(table_change, 49_152),
     'group log': Type(group_log, 10 * 2**20),
     'group result': Type(group_result, 49_152),
+    'table schedule': Type(table_schedule, 16_384),
     'table gathered': Type(gathered, 4_096),
     'table patch': Type(table_patch, 2**27, 2**21),
     'trie part': Type(trie_part, 2**28, 2**21),

@@ -14,6 +14,7 @@ from .proofs import (Stream, blob_cid, dev_seat, expanded, in_list, in_map, list
                      map_path, map_root, message, secret, sha256, signed_by, tagged, uint64,
                      vrf_output, vrf_prove)
 from .rows import canonical, parsed
+from .scan_vectors import SCAN_FUNCTIONS
 from .stages import (EMPTY, PARTITION, PIECE, SUM, added, digest_of, element, exchanged,
                      partitions_sum)
 from .statement import salted_tree
@@ -250,6 +251,7 @@ FUNCTIONS = {
         'root': trie_root,
     },
     **LEDGER_FUNCTIONS,
+    **SCAN_FUNCTIONS,
     'machine': {'conservation': conservation},
     'stages': {
         'elementDigest': lambda tag, content: digest_of(element(tag, raw(content))),

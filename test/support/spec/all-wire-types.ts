@@ -10,6 +10,7 @@ import { attestTypes } from './attest-cases.ts';
 import { sevenTypes } from './certificate-cases.ts';
 import { replicationTypes } from './collection-cases.ts';
 import { machineTypes } from './machine-cases.ts';
+import { eightTypes } from './schedule-cases.ts';
 import { snapshotTypes } from './snapshot-cases.ts';
 import { sixStatementType, statementTypes, trieStatementType } from './statement-types.ts';
 import { sixTypes, tableTypes, trieTypes } from './table-cases.ts';
@@ -74,4 +75,5 @@ export const allWireTypes = [
   ...sixTypes,
   sixStatementType,
   ...sevenTypes,
+  ...eightTypes,
 ];

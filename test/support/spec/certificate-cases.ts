@@ -38,6 +38,14 @@ function result(d: Draw): CertifiedResult {
   };
 }
 
+export const groupProfile = (d: Draw) => ({
+  calls: d.int(2 ** 32, 1),
+  fuel: d.big(2n ** 40n),
+  reads: d.int(2 ** 32),
+  conflicts: d.int(2 ** 32),
+  keys: d.many(3, () => ({ key: d.pick(['', 'a/1', 'é']), count: d.int(2 ** 32) })),
+});
+
 export const sevenTypes: readonly WireType[] = [
   wireType(
     signedStatementCodec,
@@ -92,16 +100,7 @@ export const sevenTypes: readonly WireType[] = [
   wireType(groupLogCodec, (d) => transactionLog(d, d.int(255, 7)), 'group log in rules 7'),
   wireType(
     groupResultCodec,
-    (d) => ({
-      ...trieGroupResult(d),
-      profile: {
-        calls: d.int(2 ** 32, 1),
-        fuel: d.big(2n ** 40n),
-        reads: d.int(2 ** 32),
-        conflicts: d.int(2 ** 32),
-        keys: d.many(3, () => ({ key: d.pick(['', 'a/1', 'é']), count: d.int(2 ** 32) })),
-      },
-    }),
+    (d) => ({ ...trieGroupResult(d), profile: groupProfile(d) }),
     'group result in rules 7',
   ),
 ];

@@ -20,6 +20,7 @@ export const seriesLetters: Readonly<Record<string, string>> = {
   certificates: 'CT',
   voting: 'VT',
   parts: 'PT',
+  schedule: 'SC',
   ledger: 'L',
   epochs: 'G',
   machine: 'U',

@@ -60,6 +60,8 @@ import { TableHost } from '../tables/model.ts';
 import { sevenTypes } from './certificate-cases.ts';
 import { certificateVectors } from './certificate-vectors.ts';
 import { orderVectors } from './order-vectors.ts';
+import { scanVectors } from './scan-vectors.ts';
+import { eightTypes } from './schedule-cases.ts';
 import { signatureVectors } from './signature-vectors.ts';
 import { elementSum, exchangeCases, exchangeVector } from './stage-cases.ts';
 import { sixStatementType } from './statement-types.ts';
@@ -79,7 +81,14 @@ const some = (name: string): Digest => hash('dev', 'vector', name);
 function typeVectors(): Readonly<Record<string, Json>> {
   const ofNodes = ['order outcomes', 'trie queries', 'lane proof'];
   const six = [...trieTypes, ...sixTypes, sixStatementType];
-  const all = [...wireTypes, ...fourTypes, ...provedTableTypes, ...six, ...sevenTypes];
+  const all = [
+    ...wireTypes,
+    ...fourTypes,
+    ...provedTableTypes,
+    ...six,
+    ...sevenTypes,
+    ...eightTypes,
+  ];
   const published = all.filter(({ name }) => !ofNodes.includes(name));
   const samples = published.map(({ name, codec, value }) => {
     const kinds = new Map<string, Json>();
@@ -567,6 +576,7 @@ export function makeSpecVectors(): Readonly<Record<string, unknown>> {
     time: timeVectors(),
     orders: orderVectors(),
     certificates: certificateVectors(),
+    scans: scanVectors(),
     machine: machineVectors(),
     stages: stageVectors(),
     signatures: signatureVectors(),

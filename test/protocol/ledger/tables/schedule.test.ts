@@ -14,6 +14,7 @@ import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import { isDueOrder } from '../../../../protocol/table/encoding/schedule.ts';
 import { rounds } from '../../../support/effort.ts';
 import { scriptedLanes } from '../../../support/ledger/certified-seats.ts';
+import { reachEveryLine } from '../../../support/spec/lines.ts';
 import { linesOf } from '../../../support/tables/model.ts';
 import {
   callId,
@@ -22,6 +23,8 @@ import {
   totalsOfHoldings,
 } from '../../../support/tables/schedule-program.ts';
 import { bankId, endOf, TableWorld } from '../../../support/tables/world.ts';
+
+reachEveryLine('schedule');
 
 const { put, schedule, cancel, scan } = scheduleLines;
 
