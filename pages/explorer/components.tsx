@@ -5,7 +5,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 import type { NameView } from '../../node/api-schema/name-view.ts';
 import { cutText, unmistakable, valueText } from '../../node/base/text.ts';
 import { signerId } from '../../node/client/requests/request.ts';
-import { scheduleAccount } from '../../node/client/tables/text.ts';
+import { isSchedule, scheduleText } from '../../node/verifier/tables/schedule-origin.ts';
 import { hex } from '../../protocol/bytes.ts';
 import { tryOrNull } from '../../protocol/errors.ts';
 import { devAccount, devAccountCount } from '../../protocol/receipt/trust/dev-keys.ts';
@@ -216,7 +216,7 @@ export function Signer({ id }: { readonly id: string }) {
 
 export function useAccountName(id: string | undefined): string | undefined {
   const declared = useNetwork().names.find(({ key }) => key === id)?.name;
-  if (id === scheduleAccount) return 'the schedule';
+  if (isSchedule(id ?? '')) return scheduleText;
   return id === undefined ? id : (ownNames?.get(id) ?? declared ?? devName(id));
 }
 

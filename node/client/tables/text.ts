@@ -1,9 +1,9 @@
 /** Formats tables and their transitions for the command line and the explorer. */
-import { hex } from '../../../protocol/bytes.ts';
+
 import type { SignedOutcome } from '../../../protocol/receipt/table/signed-outcome.ts';
-import { scheduleWriter } from '../../../protocol/table/encoding/schedule.ts';
 import type { RoundProgress, TableView, TransitionView } from '../../api-schema/table-views.ts';
 import { cutText, seatsText } from '../../base/text.ts';
+import { isSchedule } from '../../verifier/tables/schedule-origin.ts';
 import type { PiecesDone } from './write-types.ts';
 
 export function howMany(count: number, one: string, many = `${one}s`): string {
@@ -59,16 +59,13 @@ export function redrawText({ progress }: NonNullable<TableView['run']>): string 
     : `${seatsText(progress.late, 'validator')} missed a deadline, so more were drawn`;
 }
 
-/** The writer of a table's own calls. */
-export const scheduleAccount: string = /* @__PURE__ */ hex(scheduleWriter);
-
 /** What holds up a table's schedule, and what to do about it; null if nothing does. */
 export function stallText({ address, schedule }: TableView): string | null {
   switch (schedule?.stall) {
     case 'program':
       return 'scheduled work is waiting, because the table has no program';
     case 'tokens':
-      return `scheduled work is waiting for tokens, because the table has ${schedule.balance} and needs ${schedule.needed}. Unused tokens stay in its balance. Send some with: anwansi account send --to ${address} --tokens ${schedule.needed}`;
+      return `scheduled work is waiting for tokens, because the table has ${schedule.balance} and needs ${schedule.needed}. Unused tokens stay in its balance. Send some with: anwansi account send --to ${address} --tokens ${2n * BigInt(schedule.needed)}`;
     case 'failures':
       return "the schedule's orders keep failing; `anwansi table log` shows why";
     default:
@@ -85,7 +82,7 @@ export function batchText({
   conversion,
 }: TableView['queue'][number] | TransitionView) {
   if (group) return 'group of transactions';
-  if (writer === scheduleAccount) return 'due calls';
+  if (isSchedule(writer)) return 'due calls';
   if (conversion) return 'conversion to format 2';
   const parts = [
     batch && `of ${howMany(batch.bytes, 'byte')}`,

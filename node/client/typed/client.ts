@@ -178,7 +178,7 @@ export function typedClient<T extends TableDefinition>(
     $events: each(data.events ?? {}, (_, name, { schema }) =>
       streamOf(access, { name, schema }, closing.signal),
     ),
-    $schedule: scheduleClient(access),
+    $schedule: scheduleClient(access, operations),
     $submit: takingAtMost(2, '$submit', submitRequest.bind(null, access)),
     $reindex: takingAtMost(2, '$reindex', buildIndexes.bind(null, access)),
     $address: access.address,

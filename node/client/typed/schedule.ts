@@ -1,4 +1,5 @@
 /** The methods of `$schedule`: lists of a table's scheduled calls and failures, and what an owner can do about a failure. */
+
 import { idleKey, schedulePrefixes } from '../../../protocol/table/encoding/schedule.ts';
 import {
   type FailedCall,
@@ -6,8 +7,11 @@ import {
   type PlannedCall,
   plannedCallOf,
 } from '../../api-schema/schedule-views.ts';
+import { fromStored } from '../../definition/bigints.ts';
 import { checkFields, demand } from '../../definition/checks.ts';
 import type { KeyedValue } from '../../definition/list.ts';
+import { placesOf } from '../../definition/shapes.ts';
+import type { TableDefinition } from '../../definition/types.ts';
 import type { WriteDeadline } from '../tables/order/deadline.ts';
 import type { ReadPoint, TableAccess, TableReadOptions } from './access.ts';
 import { beforeWrite, sendBuiltIn, takingAtMost } from './calls.ts';
@@ -54,7 +58,14 @@ async function pageOf<Call extends PlannedCall>(
   return { calls, next, version: opened.version, timeMs: opened.timeMs };
 }
 
-export function scheduleClient(access: TableAccess): ScheduleClient {
+export function scheduleClient(
+  access: TableAccess,
+  operations: TableDefinition['operations'],
+): ScheduleClient {
+  const withBigints = <Call extends PlannedCall>(call: Call): Call => ({
+    ...call,
+    input: fromStored(call.input, placesOf(operations[call.operation]?.input)),
+  });
   const { calls, scans, failures } = schedulePrefixes;
   const decide = (name: 'retry' | 'dismiss', fields: readonly string[]): ScheduleClient['retry'] =>
     takingAtMost(2, name, async (id, options = {}) => {
@@ -68,10 +79,10 @@ export function scheduleClient(access: TableAccess): ScheduleClient {
     });
   return {
     list: takingAtMost(1, 'list', (options) =>
-      pageOf(access, [calls, scans], plannedCallOf, options),
+      pageOf(access, [calls, scans], (row) => withBigints(plannedCallOf(row)), options),
     ),
     failures: takingAtMost(1, 'failures', (options) =>
-      pageOf(access, [failures], failedCallOf, options),
+      pageOf(access, [failures], (row) => withBigints(failedCallOf(row)), options),
     ),
     retry: decide('retry', ['rescan']),
     dismiss: decide('dismiss', []),
