@@ -38,7 +38,12 @@ export const webPackage = {
   },
 };
 
-const packages = { table: definitionPackage, web: webPackage };
+const bondsPackage = {
+  ...definitionPackage,
+  scripts: { ...definitionPackage.scripts, dev: 'anwansi dev --program . --rules 8' },
+};
+
+const packages = { table: definitionPackage, web: webPackage, bonds: bondsPackage };
 
 export function isDefinitionTemplate(template: string): template is keyof typeof packages {
   return Object.hasOwn(packages, template);

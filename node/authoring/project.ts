@@ -159,6 +159,7 @@ const reads = {
   ledger2: { table: true },
   certificates: { table: true },
   web: { table: true },
+  bonds: { table: true },
 } as const;
 
 export type Template = keyof typeof reads;
@@ -194,6 +195,7 @@ export async function beginProject(
       machine: ['templates/machine'],
       table: ['templates/table'],
       web: ['templates/table', 'templates/web'],
+      bonds: ['templates/table', 'templates/bonds'],
       transact: ['templates/step', 'templates/transact'],
       step: ['templates/step'],
       ledger2: ['templates/step', 'templates/transact', 'tables/ledger2'],

@@ -39,6 +39,7 @@ export const programNew = defineCommand({
     ['anwansi program new sales --template rows', 'Over the rows of a CSV file, in TypeScript.'],
     ['anwansi program new shop --template table', 'A table’s application, with a typed client.'],
     ['anwansi program new wallet --template web', 'A live page, whose users sign their payments.'],
+    ['anwansi program new market --template bonds', 'A bond ledger, with scans and a schedule.'],
     ['anwansi program new shop --template transact', 'A plain function on the rows of a table.'],
     ['anwansi program new shop --template step', 'A step function, which sees one row at a time.'],
     [
