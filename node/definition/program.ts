@@ -11,6 +11,7 @@ import { deploymentKey, settingsKey } from './keys.ts';
 import { outlineOf } from './outline.ts';
 import { type BuiltInRefusal, type Refuser, refusalText } from './refusals.ts';
 import { finishRepairs, repairRows } from './repair.ts';
+import { requestRepairScan, runRepairScan } from './repair-scan.ts';
 import { databasesOf } from './rows.ts';
 import type {
   MessageHandler,
@@ -170,6 +171,8 @@ function runBuiltIn(
   if (key === '$schedule') return runScheduleKey(call, message, context);
   if (key === '$describe') return outlineOf(definition);
   if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
+  if (key === '$migrate' && Object(message).scan !== undefined)
+    return requestRepairScan(call, Object(message).scan, context);
   const { begin, finish } = Object(message);
   if (key === '$migrate' && (message === 'finish' || typeof (begin ?? finish) === 'string')) {
     const isSoleOwner = owners.length === 1 && owners[0] === from.writer;
@@ -225,7 +228,10 @@ export function programOfDefinition(
     call.number++;
     const { key } = context;
     const operation = operations.get(key);
-    if (operation === undefined) return { reply: runBuiltIn(call, definition, message, context) };
+    if (operation === undefined)
+      return key === '$migrate' && context.from.writer === scheduleWriterHex
+        ? runRepairScan(call, data, message)
+        : { reply: runBuiltIn(call, definition, message, context) };
     const { kind, handle, isOpen } = operation;
     if (isOpen && hasOnly(message, messageFields[kind])) return handle(message, context);
     if (context.from.writer === scheduleWriterHex) {

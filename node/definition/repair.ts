@@ -4,7 +4,7 @@
  * It takes any keys, and changes no row as operations see it, so every writer may send it, and any number of
  * times. An index that it finds wrong becomes incomplete. A transaction cannot know that it has been given all keys,
  * so only an owner who could also edit the index state alone may say when the repairs are finished. Everyone
- * else needs the batches of `bulk.ts`, which reach every row.
+ * else needs the scan of `repair-scan.ts`, or the batches of `bulk.ts`. Both reach every row.
  */
 import type { CollectionRules, IndexState } from './indexes.ts';
 import { indexStatePrefix, isStorable, settingsKey, sliceCount } from './keys.ts';

@@ -20,20 +20,17 @@ import { TableError } from '../../verifier/tables/error.ts';
 import type { OpenedVersion, TableAccess } from '../typed/access.ts';
 import { type OutlinedSandbox, outlineIn } from '../typed/outline.ts';
 import { comparePrograms, streamDangers } from './compare.ts';
-import { beginDeployment, finishDeployment } from './finish.ts';
+import { beginDeployment, type FinishTarget, finishDeployment } from './finish.ts';
 import { deleteToken, markPlainRows } from './marks.ts';
-import { type FailedRepair, type SendRepair, sendRepairs } from './pieces.ts';
+import { type FailedRepair, sendRepairs } from './pieces.ts';
 import { type DeploymentPlan, planOf } from './plan.ts';
 import { type RowSurvey, type SurveyedProgram, type SurveyOptions, surveyRows } from './survey.ts';
 
 export type NewProgram = Pick<OpenedVersion, 'programId'> & { readonly sandbox: OutlinedSandbox };
 
-export type DeploymentTarget = {
-  readonly access: TableAccess;
+export type DeploymentTarget = FinishTarget & {
   /** Returns a version that has the new program. Rejects unless the table still has the program of `checked`. */
   readonly install: (checked: OpenedVersion) => Promise<OpenedVersion>;
-  /** Rejects if the table has another program by now. */
-  readonly send: SendRepair;
 };
 
 export type DeploymentOptions = Pick<SurveyOptions, 'rowsPerShare'> & {

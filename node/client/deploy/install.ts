@@ -103,7 +103,9 @@ async function withTarget<T>(
 ): Promise<T> {
   const access = deploymentAccess(session, table);
   const { send, close } = openCalls(session, table, { fuel: pieceFuel, program });
-  return use({ access, send }).finally(() => Promise.all([close(), access.close()]));
+  const isStalled = async (): Promise<boolean> =>
+    (await session.ask.table(table)).schedule?.stall != null;
+  return use({ access, send, isStalled }).finally(() => Promise.all([close(), access.close()]));
 }
 
 /**
@@ -140,8 +142,9 @@ export async function installProgram(
   const programId = hex(blobCid(program));
   const deploy = async (
     sandbox: OutlinedSandbox,
-    { access, send }: Omit<DeploymentTarget, 'install'>,
+    target: Omit<DeploymentTarget, 'install'>,
   ): Promise<number> => {
+    const { access } = target;
     const plan = await prepareDeployment(access, { sandbox, programId }, options);
     for (const warning of plan.warnings) session.advise?.(withoutControls(warning));
     throwIfDangerous(plan.dangers);
@@ -166,7 +169,7 @@ export async function installProgram(
       if (installed !== undefined) return installed;
       throw new TableError('TABLE_OTHER_PROGRAM', 'another program has been installed meanwhile');
     };
-    return plan.run({ access, send, install });
+    return plan.run({ ...target, install });
   };
   return withSandbox(session, program, (sandbox) =>
     withTarget(session, table, formatCid(blobCid(program)), (target) => deploy(sandbox, target)),

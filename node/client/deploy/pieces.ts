@@ -13,7 +13,7 @@ const sentPieceCountMax = { any: 4, inPlace: 8 } as const;
 export type RepairKind = keyof typeof sentPieceCountMax;
 export type SendRepair = (
   line: TableMessage,
-) => Promise<Pick<SentCall, 'cause' | 'refusal' | 'version'>>;
+) => Promise<Pick<SentCall, 'cause' | 'refusal' | 'reply' | 'version'>>;
 export type FailedRepair = { readonly key: string; readonly reason: string };
 
 /**

@@ -515,6 +515,11 @@ describe('while other writers interfere', () => {
       migrations: sources.map((from) => ({ from, into: names[0] })),
     });
   const endMoves = { each: { endMoves: true } };
+  const scan = { key: '$migrate', message: { scan: true } };
+  const endsByScan = async ({ access }: Untyped) => {
+    const { reply, version } = await access.send(scan, {});
+    return (await access.finish({ id: reply.reply.scan, version }, {})).reply.reply;
+  };
 
   test('one of several owners cannot switch off a unique index, but can build it', async () => {
     const scene = await deploymentScene(withUsers(['users']), [partner]);
@@ -527,6 +532,42 @@ describe('while other writers interfere', () => {
     await scene.deploy(next, { writer: partner });
     expect((await insert(ama)).refusal).toBe('row-exists');
     expect((await insert(eve)).ok).toBe(true);
+  });
+
+  test.each([
+    ['a scan, and sends no bulk batch', false, 0],
+    ['bulk batches if the table cannot pay for a scan', true, 1],
+  ])('a shared deployment ends with %s', async (_, isStalled, batches) => {
+    const scene = await filled(600, first, [partner]);
+    await scene.deploy(moved, { writer: partner, isStalled });
+    const { rows } = await scene.clientOf(moved).$rows.customers.list('byCents', { max: 200 });
+    expect(rows.map(({ value }: Untyped) => value.cents)).toEqual([0, 100, 200]);
+    expect(Object.keys(scene.rows()).filter((key) => /^_(scans|failed)/.test(key))).toEqual([]);
+    expect(scene.counts.batches).toBe(batches);
+  });
+
+  test.each([
+    ['no row is left out', null, true],
+    ['a row has yet to move', /^accounts:/, false],
+    ['an entry of the former collection is left', /^accounts\./, false],
+  ])('the scan ends a deployment only if %s', async (_, skipped, isDone) => {
+    const scene = await filled(3, first, [partner]);
+    const table = await scene.install(moved);
+    const keys = Object.keys(scene.rows());
+    const left = skipped && keys.find((key) => skipped.test(key));
+    await scene.stranger.send({ key: '$migrate', message: keys.filter((key) => key !== left) }, {});
+    expect(await endsByScan(scene)).toBe(isDone);
+    expect(await table.$rows.customers.list('byCents').then(Boolean, () => false)).toBe(isDone);
+  });
+
+  test('the scan finds a missing entry, and only an owner can start it', async () => {
+    const scene = await deploymentScene(withUsers(['users']), [partner]);
+    await scene.table.write(['users', 'insert', 'ama', ama]);
+    await scene.install(withUsers(['users'], { byEmail }));
+    expect((await scene.stranger.send(scan, {})).refusal).toMatch(/^not-allowed/);
+    expect(await endsByScan(scene)).toBe(false);
+    await scene.stranger.send({ key: '$migrate', message: ['users:ama'] }, {});
+    expect(await endsByScan(scene)).toBe(true);
   });
 
   test('any writer can end a move, but only after its last row', async () => {

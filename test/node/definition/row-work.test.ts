@@ -166,6 +166,7 @@ test('after the installation, it reads only the changed pages and inspects only 
   expect(takeWork().fuel.$inspect).toBeLessThan(fuelPerRow.inspectionWithRename);
   const sending = { count: 0, most: 0 };
   await plan.run({
+    isStalled: async () => false,
     access,
     send: (line) => {
       sending.most = Math.max(sending.most, ++sending.count);

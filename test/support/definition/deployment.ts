@@ -20,6 +20,8 @@ type Interference = {
   readonly afterInstall?: () => void;
   /** Runs before each transaction of the deployment. It interrupts the deployment if it throws. */
   readonly beforeSend?: (message: unknown) => Promise<unknown>;
+  /** Pretends that the table cannot pay for a scan. */
+  readonly isStalled?: boolean;
   readonly rowsPerShare?: number;
   readonly isDevelopment?: boolean;
   /** Who deploys. Default: the first owner. */
@@ -42,7 +44,10 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
   const state = { ...empty, owners: [owner, ...otherOwners] };
   const access = memoryAccess(state, owner);
   const clientOf = (own: TableDefinition): Untyped => typedClient(own, access);
-  const targetOf = ({ writer = owner, beforeSend }: Interference, definition: TableDefinition) => {
+  /** The bulk batches that deployments have sent. */
+  const counts = { batches: 0 };
+  const targetOf = (own: Interference, definition: TableDefinition) => {
+    const { writer = owner, beforeSend, isStalled = false } = own;
     const sender = memoryAccess(state, writer);
     let queue: Promise<unknown> = Promise.resolve();
     const send: DeploymentTarget['send'] = (line) => {
@@ -55,7 +60,11 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
       queue = sent;
       return sent;
     };
-    return { access: sender, send };
+    const apply: typeof sender.apply = (...given) => {
+      counts.batches++;
+      return sender.apply(...given);
+    };
+    return { access: { ...sender, apply }, send, isStalled: async () => isStalled };
   };
   const deploy = async (definition: TableDefinition, own: Interference = {}) => {
     const { rowsPerShare = 1_000_000, isDevelopment } = own;
@@ -84,6 +93,7 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
   };
   return {
     access,
+    counts,
     stranger: memoryAccess(state, stranger),
     table: clientOf(first),
     clientOf,
