@@ -27,6 +27,9 @@ const zodAdvice = "write `import * as z from 'zod'`, which leaves out its unused
 const collectionBytes = 19_000;
 const operationBytes = 5_000;
 
+/** Each transaction pays for every byte of its program's data, and a piece of that adds up to eight. */
+const transactionGapMin = 9;
+
 /** Leaves room for the manifest and the form of the input. */
 const moduleBytesMax = programBytesMax - 1_024;
 
@@ -69,7 +72,7 @@ export async function scriptModule(
     const module = link(engine.linkable, {
       pages: memory.length / pageBytes,
       own: glue(engine, addresses),
-      data: dataPieces(memory),
+      data: dataPieces(memory, transacts ? transactionGapMin : undefined),
     });
     return whole.outline === null ? module : withSection(module, outlineSection, whole.outline);
   };
