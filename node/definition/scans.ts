@@ -118,10 +118,10 @@ function runFinish(
     if (failure.cause === 'refused') refuse(failure.reason);
     throw new Error(`the scan has failed (${failure.cause}): ${failure.reason}`);
   }
-  const [sums, minimums, maximums] = [totals.sum, totals.min, totals.max].map(
+  const [added, minimums, maximums] = [totals.sum, totals.min, totals.max].map(
     (named = {}) => new Map(Object.entries(named).map(([name, text]) => [name, BigInt(text)])),
   );
-  return finish(context, { totals: sums, minimums, maximums, version, timeMs }, input);
+  return finish(context, { totals: added, minimums, maximums, version, timeMs }, input);
 }
 
 /** @param parts - Its `handlerOf` gives a transaction the functions of the schedule. */

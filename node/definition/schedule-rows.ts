@@ -10,7 +10,7 @@ export const failuresPrefix = '_failed/';
 const newIdsKey = '_newIds';
 
 /** `left` bounds the calls that can follow without a pause, and `isSigned` says that a signed call began them. */
-export type StoredMessage = { input?: unknown; left: number; isSigned?: true | undefined };
+export type ScheduledMessage = { input?: unknown; left: number; isSigned?: true | undefined };
 
 /** Anyone can make a signed call, and the table pays for what follows. */
 export const followingCountMax = (isSigned: unknown): number => (isSigned ? 16 : 65_536);

@@ -9,7 +9,7 @@ import {
   failuresPrefix,
   followingCountMax,
   isCallId,
-  type StoredMessage,
+  type ScheduledMessage,
   scansPrefix,
   writeScheduleRow,
 } from './schedule-rows.ts';
@@ -34,7 +34,7 @@ export type CallSchedule = {
   count: number;
   hash?: string;
   /** By their keys, the calls that share `left`. */
-  soon?: Map<string, { readonly key: string; readonly message: StoredMessage }>;
+  soon?: Map<string, { readonly key: string; readonly message: ScheduledMessage }>;
 };
 
 const hexOf = (number: number, digits: number): string => number.toString(16).padStart(digits, '0');

@@ -67,6 +67,8 @@ export const budgets = {
     inspectionWithRename: 245_000,
     migration: 175_000,
   },
+  /** A slice of 200 rows of one prefix, whose `map` adds a field to a total. */
+  fuelPerScannedRow: 26_000,
   /** The orders in which a new writer sends 6,000 transfers. */
   writerOrders: 25,
   /** The different requests of one `table call` without a trust file or a cached program. */

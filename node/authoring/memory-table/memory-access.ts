@@ -198,7 +198,9 @@ async function runDueWork(state: MemoryState): Promise<void> {
   const { schedule } = state;
   while (schedule.hasWork(state.clock.timeMs)) {
     const { scan } = schedule;
-    if (scan?.result === null) scan.result = await driveTable(runScan(scan.input), hostOf(state));
+    // Only a host that listens makes a program report its fuel.
+    const host = { ...hostOf(state), onTransactions: () => undefined };
+    if (scan?.result === null) scan.result = await driveTable(runScan(scan.input), host);
     else
       for (const [line, sent] of await runLine(state, scheduleWriter, idleLine)) {
         const id = JSON.parse(line).at(-1)?.scanned?.id;
