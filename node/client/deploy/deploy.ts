@@ -99,6 +99,11 @@ function evidenceOf({ indexes, routes }: RowSurvey): string[] {
   return [...indexes, ...moving].flatMap(([, key]) => key ?? []);
 }
 
+/** The network notices the calls that an edit has written only after a call has opened the schedule (SC1). */
+export async function wakeSchedule(access: TableAccess, { census }: RowSurvey): Promise<void> {
+  if (census.hasSchedule) await access.send({ key: '$schedule', message: null }, {});
+}
+
 const noOutline: DefinitionOutline = { operations: {}, indexes: {} };
 
 /** A table may have had a plain program so far, or none. */
@@ -140,6 +145,7 @@ export async function prepareDeployment(
       await markPlainRows(target.access, version, survey, plan.needsRepairs, outline.counters);
     if (!isInstalled && survey.census.hasToken) await deleteToken(target.access);
     let installed = await target.install(version);
+    if (before === noOutline) await wakeSchedule(target.access, survey);
     if (installed.version === version.version && !plan.needsRepairs) return installed.version;
     throwIfFailed(await sendRepairs(target.send, evidenceOf(survey)));
     const begun = plan.needsRepairs ? await beginDeployment(target.send) : null;

@@ -19,7 +19,7 @@ import type { OpenedVersion } from '../typed/access.ts';
 import { outlineIn } from '../typed/outline.ts';
 import { type ScannedPage, scanPages } from '../typed/scan.ts';
 import { emptyCensus, noteRow } from './census.ts';
-import { type DeploymentTarget, migrate } from './deploy.ts';
+import { type DeploymentTarget, migrate, wakeSchedule } from './deploy.ts';
 import { marksOf } from './marks.ts';
 import { planOf } from './plan.ts';
 import { type Danger, type SurveyedProgram, surveyRows } from './survey.ts';
@@ -133,9 +133,8 @@ export async function repairEdit(
   target: Omit<DeploymentTarget, 'install'>,
   version: OpenedVersion,
 ): Promise<void> {
-  const { census } = await withInstalled(version, (program) =>
+  const survey = await withInstalled(version, (program) =>
     migrate(target, null, version, program, program.outline, {}),
   );
-  // The network notices the calls that an edit has written only after a call has opened the schedule (SC1).
-  if (census.hasSchedule) await target.access.send({ key: '$schedule', message: null }, {});
+  await wakeSchedule(target.access, survey);
 }
