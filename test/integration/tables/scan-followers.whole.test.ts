@@ -44,7 +44,8 @@ let finish: LoggedGroup;
 let position: string;
 
 const scanOf = ({ log }: LoggedGroup) => scheduleTermsOf(log.terms)?.scanned;
-const isOvertaken = (one: LoggedGroup): boolean => one.record.version > (scanOf(one)?.version ?? Infinity);
+const isOvertaken = (one: LoggedGroup): boolean =>
+  one.record.version > (scanOf(one)?.version ?? Infinity);
 const call = (key: string, input: unknown) =>
   site.tables.apply('tally', { messages: [{ key, message: { input } }] });
 const hasResult = async (name: string, id: string) =>
@@ -76,7 +77,8 @@ async function readGroups(): Promise<void> {
   const { transitions } = (await source.head()).head;
   for (let number = (groups.at(-1)?.record.number ?? 0) + 1; number < transitions; number++) {
     const { record } = (await source.record(number))!;
-    if (isGroup(record)) groups.push({ record, log: groupLogCodec.decode((await source.input(record))!) });
+    if (isGroup(record))
+      groups.push({ record, log: groupLogCodec.decode((await source.input(record))!) });
   }
 }
 

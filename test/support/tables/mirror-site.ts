@@ -11,8 +11,8 @@ export type Lie = (
   ask: (url: string) => Promise<Response>,
 ) => Promise<Response> | undefined;
 
-export async function startMirrorSite(directory: string) {
-  const network = await startTestNetwork({ inMemory: true });
+export async function startMirrorSite(directory: string, rules?: number) {
+  const network = await startTestNetwork({ inMemory: true, ...(rules && { rules }) });
   const client = (lie?: Lie) =>
     createClient({
       url: network.url,
