@@ -65,6 +65,12 @@ export function auditPageText(): string {
   ]);
 }
 
+/** Only the OpenAPI document needs the summaries of routes. */
+function withoutSummaries(path: string): string {
+  const source = readFileSync(path, 'utf8');
+  return /api-schema.routes/.test(path) ? source.replace(/^ +summary:\s+'.*',$/gm, '') : source;
+}
+
 /** esbuild can drop the unused parts of zod, which are half of the page, only from a namespace import. */
 const smallerZod: Plugin = {
   name: 'smaller zod',
@@ -76,7 +82,7 @@ const smallerZod: Plugin = {
     }));
     onLoad({ filter: /node.(api-schema|client).+\.ts$/ }, ({ path }) => ({
       loader: 'ts',
-      contents: readFileSync(path, 'utf8').replace(
+      contents: withoutSummaries(path).replace(
         /^import \{ z \} from '(zod|@hono\/zod-openapi)';$/m,
         "import * as z from 'zod';",
       ),
