@@ -13,7 +13,7 @@ export type PlannedCall = {
 };
 
 /** A scheduled call or a finish that had no effect. */
-export type FailedCall = PlannedCall & { readonly cause: string; readonly reason: string };
+export type FailureRecord = PlannedCall & { readonly cause: string; readonly reason: string };
 
 /** The time at the start of an id. @see spec/protocol/schedule.md SC2 */
 export function timeOfId(id: string): number {
@@ -29,7 +29,7 @@ export function plannedCallOf({ key, value }: KeyedValue): PlannedCall {
   return { id, operation: textOf(operation), input: message?.input ?? null, atMs: timeOfId(id) };
 }
 
-export function failedCallOf(row: KeyedValue): FailedCall {
+export function failureRecordOf(row: KeyedValue): FailureRecord {
   const { cause, reason } = Object(row.value);
   return { ...plannedCallOf(row), cause: textOf(cause), reason: textOf(reason) };
 }

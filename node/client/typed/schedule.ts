@@ -2,8 +2,8 @@
 
 import { idleKey, schedulePrefixes } from '../../../protocol/table/encoding/schedule.ts';
 import {
-  type FailedCall,
-  failedCallOf,
+  type FailureRecord,
+  failureRecordOf,
   type PlannedCall,
   plannedCallOf,
 } from '../../api-schema/schedule-views.ts';
@@ -28,7 +28,7 @@ type SchedulePage<Call> = ReadPoint & { readonly calls: Call[]; readonly next: s
 export type ScheduleClient = {
   /** The calls that are waiting, and the scans that have not finished. */
   readonly list: (options?: ScheduleListOptions) => Promise<SchedulePage<PlannedCall>>;
-  readonly failures: (options?: ScheduleListOptions) => Promise<SchedulePage<FailedCall>>;
+  readonly failures: (options?: ScheduleListOptions) => Promise<SchedulePage<FailureRecord>>;
   /** Schedules a failed call again. A finish gets the same totals, unless you set `rescan`. */
   readonly retry: (
     id: string,
@@ -82,7 +82,7 @@ export function scheduleClient(
       pageOf(access, [calls, scans], (row) => withBigints(plannedCallOf(row)), options),
     ),
     failures: takingAtMost(1, 'failures', (options) =>
-      pageOf(access, [failures], (row) => withBigints(failedCallOf(row)), options),
+      pageOf(access, [failures], (row) => withBigints(failureRecordOf(row)), options),
     ),
     retry: decide('retry', ['rescan']),
     dismiss: decide('dismiss', []),

@@ -13,7 +13,7 @@ import { rangeSpan } from '../../../protocol/table/trie/path.ts';
 import { grains, spanQuery } from '../../../protocol/table/trie/view.ts';
 import { routes } from '../../api-schema/routes/routes.ts';
 import {
-  failedCallOf,
+  failureRecordOf,
   listedCallCountMax,
   plannedCallOf,
 } from '../../api-schema/schedule-views.ts';
@@ -84,7 +84,7 @@ export function scheduleRoute({ node }: ApiDeps): Route {
     return json({
       calls: await rowsOf(schedulePrefixes.calls, plannedCallOf),
       scans: await rowsOf(schedulePrefixes.scans, plannedCallOf),
-      failures: await rowsOf(schedulePrefixes.failures, failedCallOf),
+      failures: await rowsOf(schedulePrefixes.failures, failureRecordOf),
     });
   });
 }
