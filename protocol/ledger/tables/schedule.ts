@@ -78,7 +78,8 @@ export function takeReport(
   mark('SC10');
   const report = result.schedule;
   const before = scheduleOf(ledger, table) ?? emptySchedule;
-  const slices = told.slicesMax === null ? before.slices : (report.scan?.slices ?? null);
+  // A group beside a scan does not look at the requests, and may have added one of any size.
+  const slices = told.slicesMax === null ? 1 : (report.scan?.slices ?? null);
   let scan = told.scanned !== null && report.lines !== null ? null : before.scan;
   const head = tableStore(ledger.cursor).head(table).existing();
   const input = startedScan(terms, result);

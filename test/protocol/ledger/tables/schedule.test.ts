@@ -5,8 +5,10 @@ import { sameBytes } from '../../../../protocol/bytes.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { quickParameters } from '../../../../protocol/ledger/genesis.ts';
+import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
+import { balanceNeeded } from '../../../../protocol/ledger/tables/schedule.ts';
 import { firstWakeMs, schedulePlace } from '../../../../protocol/ledger/tables/schedule-store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { rerunRecord } from '../../../../protocol/receipt/table/rerun.ts';
@@ -404,6 +406,24 @@ describe('a scan', () => {
       failure: { cause: 'unavailable', reason: 'JOB_OUT_OF_TIME' },
     });
     expect([t.rows().get('result:t'), t.world.surplus()]).toMatchObject([{ totals: {} }, 0n]);
+  });
+
+  test('that is dropped leaves the balance to a smaller one, which was requested meanwhile', () => {
+    const t = begin({ balance: 0n });
+    const { world } = t;
+    t.hold(1_000);
+    t.write(scan('s'));
+    const ledger = machineLedger(t.cursor(), world.tip.header, world.nextRules());
+    t.fund(balanceNeeded(ledger, t.table, t.entry()!).scan!);
+    t.until(() => t.entry()!.scan !== null);
+    const change = t.order([['cancel', { row: '_scans/s' }], scan('small', [])]);
+    world.block([world.signed(world.keys.account(1), { kind: 'table', change })], { stepMs: 100 });
+    for (let block = 0; t.entry()!.failedScans === 0; block++) {
+      expect(block).toBeLessThan(1_000);
+      if (t.certify(false) === 0) world.block([], { stepMs: world.genesis.parameters.stepMaxMs });
+    }
+    t.drain();
+    expect([t.rows().get('ran:s'), t.rows().get('ran:small')]).toEqual([undefined, 1]);
   });
 
   test('cannot be imitated by a scheduled call', () => {
