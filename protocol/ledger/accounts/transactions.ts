@@ -43,7 +43,7 @@ import { lackOfLegacyRoom } from '../legacy/unlimited.ts';
 import { applyUpdate } from '../machines/delivery.ts';
 import { machineLedger } from '../machines/store.ts';
 import type { StateCursor } from '../state.ts';
-import { wakeTable } from '../tables/lifecycle.ts';
+import { wakeFundedTable } from '../tables/lifecycle.ts';
 import { changeTable } from '../tables/tables.ts';
 import { costOfTransaction } from './transaction-price.ts';
 
@@ -62,7 +62,7 @@ const applied: { readonly [K in Action['kind']]: ApplyAction<K> } = {
     if (held < tokens) return code('Q12', 'TRANSACTION_TOKENS');
     cursor.setTokens(account, held - tokens);
     cursor.setTokens(to, cursor.tokens(to) + tokens);
-    if (rules.features.schedule) wakeTable(machineLedger(cursor, block, rules), to);
+    if (rules.features.schedule) wakeFundedTable(machineLedger(cursor, block, rules), to);
     return null;
   },
   join: joinSeats,

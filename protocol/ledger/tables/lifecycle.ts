@@ -20,7 +20,7 @@ import { groupWriter, isGroup, orderStore } from './order-store.ts';
 import { isOwner, useApprovals } from './owners.ts';
 import { advanceHead, newRun, type RunResult, type UnstagedRun, writeRecord } from './records.ts';
 import { resetSchedule, reviewSchedule, takeReport } from './schedule.ts';
-import { firstWakeMs, removeWake, wakePlace, wakeTickAt } from './schedule-store.ts';
+import { firstWakeMs, removeWake, scheduleOf, wakePlace, wakeTickAt } from './schedule-store.ts';
 import { type TableHead, type TableRun, type TransitionRequest, tableStore } from './store.ts';
 import { gatherTask, groupTask } from './task.ts';
 
@@ -152,6 +152,13 @@ export function wakeTable(ledger: TaskLedger, table: Uint8Array): void {
   if (!ledger.rules.features.schedule) return;
   reviewSchedule(ledger, table);
   beginNext(ledger, table);
+}
+
+/** Call this after a transfer. Transfers are cheap, so this skips a schedule that is not waiting for tokens. */
+export function wakeFundedTable(ledger: TaskLedger, address: Uint8Array): void {
+  const entry = scheduleOf(ledger, address);
+  const awaitsTime = entry?.tick != null && (entry.slices === null || entry.scan !== null);
+  if (entry?.tag == null && !awaitsTime) wakeTable(ledger, address);
 }
 
 /** The weight of checking a table's schedule, and of queueing its due order. */

@@ -1,9 +1,11 @@
 /** Runs the slices of a scan that belong to one lane, and merges their totals. */
+
 import { mark } from '../../assert.ts';
 import { isDue, pause } from '../../pace.ts';
 import { type ScanInput, sliceCountMax } from '../encoding/schedule.ts';
 import { type TableWork, unlessFailed } from '../host.ts';
 import { canonicalText } from '../row.ts';
+import { rangeCost } from '../transact/message.ts';
 import type { TrieNode } from '../trie/node.ts';
 import { TrieOverlay } from '../trie/overlay.ts';
 import { type PathSpan, spanOf } from '../trie/path.ts';
@@ -69,6 +71,8 @@ class SliceRunner {
     const ran = yield* unlessFailed(runOwnCall(terms, this.rows, call));
     const value =
       'failure' in ran ? invalidSlice(slice, ran.failure.code) : sliceValueOf(ran.outcome, slice);
+    // The rows cost what a range of them would.
+    this.fuel += rangeCost({ limit: lines.length }, { lines, depth: 0 }).fuel;
     this.fuel += 'failure' in ran ? 0n : ran.used.fuel;
     this.hasFailed = 'slice' in value;
     this.value = mergeScanValues(this.value, value);

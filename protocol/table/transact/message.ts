@@ -152,7 +152,10 @@ export function rowCost(key: string, [value, depth]: StoredRow): TransactCost {
   return { fuel: BigInt(levelFuel * (depth + 1)) + byteFuel * BigInt(bytes), bytes };
 }
 
-export function rangeCost({ limit }: RangeQuery, { lines, depth }: StoredRange): TransactCost {
+export function rangeCost(
+  { limit }: Pick<RangeQuery, 'limit'>,
+  { lines, depth }: StoredRange,
+): TransactCost {
   const bytes =
     lines?.reduce((sum, line) => sum + utf8Length(line) + 1, 0) ?? transactLimits.rangeBytes;
   const levels = depth + 1 + (lines?.length ?? limit);

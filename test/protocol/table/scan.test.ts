@@ -48,7 +48,8 @@ function scanOf(
     const value = values.reduce<Uint8Array | null>(mergeLaneValue, null)!;
     return JSON.parse(scanResultOf(decodeScanValue(value)));
   };
-  return { host, calls, merged, whole: () => JSON.parse(host.run(runScan(input))) };
+  const fuel = () => host.run(runScanLane(input, { lane: 0, lanes: 1 })).fuel;
+  return { host, calls, merged, fuel, whole: () => JSON.parse(host.run(runScan(input))) };
 }
 
 const holdings = (count: number, rowOf: (at: number) => Holding) =>
@@ -130,6 +131,15 @@ describe('a failure does not depend on the lanes either', () => {
     });
     expect(resultsOf(rowOf).failure).toEqual({ cause: 'refused', reason: 'h/02999' });
   });
+});
+
+test('a scan pays for its rows, however little its program does', () => {
+  const fuelOf = (count: number) => {
+    const scan = scanOf(holdings(count, () => ({ bank: 'a', units: 1 })));
+    scan.host.transaction = () => ({ kind: 'ok', value: utf8('<{}\n'), fuel: 1n });
+    return scan.fuel();
+  };
+  expect(fuelOf(200) - fuelOf(100)).toBe(100n * (8_192n + 16n * 35n));
 });
 
 test('a scan without rows makes one call', () => {
