@@ -172,7 +172,7 @@ function runBuiltIn(
   if (key === '$describe') return outlineOf(definition);
   if (key !== '$inspect' && key !== '$migrate') return call.refuse('unknown-operation', key);
   if (key === '$migrate' && Object(message).scan !== undefined)
-    return requestRepairScan(call, Object(message).scan, context);
+    return requestRepairScan(call, definition.data, Object(message).scan, context);
   const { begin, finish } = Object(message);
   if (key === '$migrate' && (message === 'finish' || typeof (begin ?? finish) === 'string')) {
     const isSoleOwner = owners.length === 1 && owners[0] === from.writer;

@@ -10,35 +10,45 @@ import type { PlainContext, PlainRows, RunningCall } from './runtime.ts';
 import { isCallId, scansPrefix } from './schedule-rows.ts';
 import type { DataDeclaration } from './types.ts';
 
+/** Whether some work would change a row whose key passes a test. It changes none. */
+function wouldWrite(call: RunningCall, work: () => void, counts = (_: string) => true): boolean {
+  const { rows, runtime } = call;
+  let hasWritten = false;
+  const set: PlainRows['set'] = (key, value) => {
+    hasWritten ||= counts(key) && runtime.storedText(value) !== runtime.rowText(key);
+  };
+  call.rows = { get: rows.get, range: rows.range, set };
+  work();
+  call.rows = rows;
+  return hasWritten;
+}
+
 /** Refuses the call if a row of the slice needs a repair. */
 function checkSlice(
   call: RunningCall,
   data: DataDeclaration,
-  lines: readonly (readonly [key: string])[],
+  lines: readonly [key: string][],
 ): void {
-  const { rows, runtime } = call;
-  const set: PlainRows['set'] = (key, value) => {
-    if (!key.startsWith(indexStatePrefix) && runtime.storedText(value) !== runtime.rowText(key))
-      call.refuse('index-incomplete', `${key} needs a repair`);
-  };
-  call.rows = { get: rows.get, range: rows.range, set };
-  repairRows(
-    call,
-    data,
-    lines.map(([key]) => key),
-  );
+  const keys = lines.map(([key]) => key);
+  const isRow = (key: string): boolean => !key.startsWith(indexStatePrefix);
+  if (wouldWrite(call, () => repairRows(call, data, keys), isRow))
+    call.refuse('index-incomplete', 'a row needs a repair');
 }
 
-/** With `true`, replies with the id of a new scan, or with null under earlier rules. An id cancels that scan. */
+/** With `true`, replies with the id of a new scan, or with null if it cannot or need not run. An id cancels that scan. */
 export function requestRepairScan(
   call: RunningCall,
+  data: DataDeclaration,
   scan: unknown,
   { owners, from }: PlainContext,
 ): unknown {
   const { rows, runtime, timeMs } = call;
-  if (!owners.includes(from.writer)) call.refuse('not-allowed', 'only an owner can use this scan');
+  if (!owners.includes(from.writer) || runtime.isSealed())
+    call.refuse('not-allowed', 'this needs an owner of a table that is not sealed');
   if (!runtime.openSchedule()) return null;
   if (scan === true) {
+    // The table pays for the scan, so an owner cannot start one at any time.
+    if (!wouldWrite(call, () => finishRepairs(call, data))) return null;
     const id = `${sortText(timeMs)} ${'0'.repeat(16)}`;
     rows.set(scansPrefix + id, { key: '$migrate', message: {}, ranges: null });
     return { scan: id };

@@ -20,8 +20,12 @@ type ScannedField = {
   readonly timeMs: number;
 };
 
-/** As in SC3. Refuses the call if a list of these rows would be refused. */
-function rangesOf({ call, definition: { data } }: ProgramParts, over: ScannedRows): unknown[] {
+/** As in SC3. @param isChecked - Refuses the call if a list of these rows would be refused. */
+function rangesOf(
+  { call, definition: { data } }: ProgramParts,
+  over: ScannedRows,
+  isChecked: boolean,
+): unknown[] {
   const { rows: name, index, ...options } = over;
   demand(Object.hasOwn(data.rows, name), '"over" must return { rows } with a collection');
   const fields = index === undefined ? ['prefix'] : ['index', 'group', 'min', 'max'];
@@ -29,11 +33,11 @@ function rangesOf({ call, definition: { data } }: ProgramParts, over: ScannedRow
   const declared = { ...data.rows[name]!, name };
   const first = { ...options, limit: 1 };
   if (index === undefined) {
-    readList(call, declared, first);
+    if (isChecked) readList(call, declared, first);
     const prefix = prefixKey(name, declared.idParts!, options.prefix);
     return isStorable(prefix) ? [[prefix, prefix, null]] : [];
   }
-  readList(call, declared, index, first);
+  if (isChecked) readList(call, declared, index, first);
   const { start, end } = boundsOf(options, null, call.runtime.compare);
   return indexPrefixes(name, index, options.group).map((prefix) => {
     if (end !== null && !isStorable(prefix + end))
@@ -74,7 +78,7 @@ function mapSlice(
   const rows = over(input);
   // A table scans for its first request.
   const [request] = call.rows.range(scansPrefix, { from: scansPrefix, limit: 1 });
-  const ranges = rangesOf(parts, rows) as string[][];
+  const ranges = rangesOf(parts, rows, true) as string[][];
   if (JSON.stringify(ranges) !== JSON.stringify(Object(request?.value).ranges))
     call.refuse('invalid-input', '"over" names other rows than when the scan was requested');
   const { rows: name, index, prefix } = rows;
@@ -144,10 +148,12 @@ export function scanHandler(
       scan.allow!({ writer, isOwner, db, table, timeMs, refuse }, input) !== true
     )
       call.refuse('not-allowed', 'this writer may not start the scan');
-    const ranges = rangesOf(parts, scan.over(input));
+    // Each slice checks again, and only its refusal reaches `onFailure`.
+    const ranges = rangesOf(parts, scan.over(input), !own.isScheduled);
     const id = own.isScheduled ? own.message.scheduled : newCallId(call, own, timeMs);
     const { left, isSigned } = own;
-    const message = { ...(call.runtime.parseStored(startText) as object), left, isSigned };
+    const { meantMs } = own.message;
+    const message = { ...(call.runtime.parseStored(startText) as object), left, isSigned, meantMs };
     writeScheduleRow(call, scansPrefix + id, { key: own.context.key, message, ranges });
     return { scan: id };
   };

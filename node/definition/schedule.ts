@@ -20,7 +20,7 @@ import type { TableDefinition } from './types.ts';
 const inputBytesMax = { transaction: 14_336, scan: 2_048 };
 /** As in protocol/params.ts. */
 const timeMsMax = 2 ** 48;
-/** A call that is scheduled this far ahead has a new bound on the calls that follow from it. */
+/** A call that is meant for this much later than the running one has a new bound on the calls that follow from it. */
 const pauseMs = 60_000;
 const twinCountMax = 0x10000;
 
@@ -72,6 +72,13 @@ export function inputText(call: RunningCall, kind: 'transaction' | 'scan', input
   return call.refuse('invalid-input', `the input must be plain data of at most ${size}`);
 }
 
+/** The time that the running call was meant for. A recurring call can therefore catch up after an outage. */
+function meantMsOf({ message, context, isScheduled }: CallSchedule): number {
+  if (!isScheduled) return context.timeMs;
+  const id = `${message.scheduled ?? Object(message.scanned).id}`;
+  return Number(message.meantMs ?? id.slice(0, id.indexOf(' ')));
+}
+
 /** Call this when the operation has returned, because only then is the number of its calls known. */
 export function shareLeft({ rows }: RunningCall, { soon, left }: CallSchedule): void {
   if (soon === undefined || soon.size < 2) return;
@@ -107,11 +114,15 @@ export function schedulerOf(
     const countMax = isSigned ? 4 : 256;
     if (own.count === countMax) refuse('not-allowed', `a call can schedule ${countMax} others`);
     const dueMs = Math.max(Math.ceil(atMs), call.timeMs);
-    const soon = dueMs - call.timeMs < pauseMs ? (own.soon ??= new Map()) : null;
+    const soon = atMs - meantMsOf(own) >= pauseMs ? null : (own.soon ??= new Map());
+    const meantMs = soon === null && atMs < call.timeMs ? atMs : undefined;
     if (soon !== null && soon.size >= own.left)
       refuse('not-allowed', 'too many calls follow from one: schedule this one a minute ahead');
     const left = soon === null ? followingCountMax(isSigned) : own.left - 1;
-    const row = { key, message: { ...(runtime.parseStored(text) as object), left, isSigned } };
+    const row = {
+      key,
+      message: { ...(runtime.parseStored(text) as object), left, isSigned, meantMs },
+    };
     const id = newCallId(call, own, dueMs);
     writeScheduleRow(call, callsPrefix + id, row);
     soon?.set(callsPrefix + id, row);

@@ -39,7 +39,14 @@ const textOf = (value: unknown): string | null => (value === undefined ? null : 
 
 /** The origin stands for two of these fields, and two only limit the calls that follow. A repetition stays whole. */
 function withoutOrigin(sent: unknown, { kind }: ScheduleOrigin): unknown {
-  const { scheduled: _id, scanned: _scan, left: _left, isSigned: _is, ...rest } = Object(sent);
+  const {
+    scheduled: _id,
+    scanned: _scan,
+    left: _left,
+    isSigned: _is,
+    meantMs: _ms,
+    ...rest
+  } = Object(sent);
   return kind === 'repetition' ? sent : rest;
 }
 

@@ -568,6 +568,7 @@ describe('while other writers interfere', () => {
     expect(await endsByScan(scene)).toBe(false);
     await scene.stranger.send({ key: '$migrate', message: ['users:ama'] }, {});
     expect(await endsByScan(scene)).toBe(true);
+    expect((await scene.access.send(scan, {})).reply).toEqual({ reply: null });
   });
 
   test('any writer can end a move, but only after its last row', async () => {

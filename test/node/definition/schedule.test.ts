@@ -193,6 +193,27 @@ test.each([
   expect((await table.$counters.plans.get('spread')).value).toBeGreaterThan(one.ran);
 });
 
+test.each([
+  [60_000, 40],
+  [59_999, 15],
+])(
+  'a call that recurs every %i ms, with a second call, runs %i times to catch up',
+  async (stepMs, count) => {
+    const data = defineData({ rows: {}, counters: { runs: {} } });
+    const tick = data.transaction(v.number(), ({ db, schedule }, atMs) => {
+      db.runs.add('tick', 1);
+      schedule('idle');
+      schedule('tick', atMs + stepMs, { atMs: atMs + stepMs });
+    });
+    const table = await memoryTable(
+      defineTable(data, { tick, idle: data.transaction(() => null) }),
+    );
+    await table.tick(table.$clock.timeMs);
+    table.$clock.timeMs += 39 * stepMs;
+    expect((await table.$counters.runs.get('tick')).value).toBe(count);
+  },
+);
+
 test('the largest finish keeps its totals for a retry, unless that scans again', async () => {
   const table = await openAgenda();
   await table.load(Array.from({ length: 500 }, (_, at) => holding('a', at, at < 279 ? 100 : 10)));
