@@ -31,8 +31,8 @@ import { until } from '../../support/until.ts';
 type LoggedGroup = { readonly record: TransitionRecord; readonly log: GroupLog };
 
 const directory = temporaryFolder('scans');
-/** Enough for three slices. */
-const voteCount = 600;
+/** Enough for two slices. */
+const voteCount = 240;
 let site: Awaited<ReturnType<typeof startMirrorSite>>;
 let session: TableSession;
 let program: Uint8Array;

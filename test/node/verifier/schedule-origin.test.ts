@@ -43,7 +43,8 @@ test('a finish names its version and its totals', async () => {
 });
 
 test("a finish has the table's error bound, like the call of a writer", async () => {
-  const [finish, written] = [await verified('finish'), await verified('imitation')];
+  const finish = await verified('finish');
+  const written = await verified('imitation');
   expect(finish.document.proved.record.lossExponent).toBe(9);
   expect(finish.document.certainty).toEqual(written.document.certainty);
 });
