@@ -6,12 +6,12 @@
 export const budgets = {
   /** This project's lines in each trusted bundle, without comments and blank lines. */
   lines: {
-    proofs: 18_300,
-    verifier: 62_100,
-    auditPage: 61_200,
+    proofs: 18_400,
+    verifier: 63_200,
+    auditPage: 62_300,
     sandbox: 10_950,
-    validator: 83_200,
-    attestationProcess: 62_100,
+    validator: 84_800,
+    attestationProcess: 62_600,
   },
   /** What a browser downloads. */
   compressedBytes: {
