@@ -3,6 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
+from .bigints import EVERYWHERE, from_stored
 from .errors import RefusalError, TableError
 from .outcomes import Applied
 
@@ -25,7 +26,9 @@ def reply_of(name: str, applied: Applied) -> Called:
         if not isinstance(outcome.reply, dict) or "reply" not in outcome.reply:
             raise _fate_unknown(name, "its reply is not that of a definition")
         repeated = outcome.reply.get("repeated") is True
-        return Called(outcome.reply["reply"], applied.version, repeated, applied.receipt)
+        shape = EVERYWHERE if outcome.reply.get("hasBigints") is True else None
+        reply = from_stored(outcome.reply["reply"], shape)
+        return Called(reply, applied.version, repeated, applied.receipt)
     if outcome.cause != "refused":
         raise TableError("TABLE_CALL_FAILED", f"{name} has failed: {outcome.refusal}")
     refusal, _, reason = outcome.refusal.partition(": ")

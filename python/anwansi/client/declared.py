@@ -8,6 +8,7 @@ from copy import deepcopy
 from typing import Any
 
 from .batch import KEY_BYTES_MAX, is_text
+from .bigints import DIGITS_MAX, from_stored
 from .errors import RefusalError, TableError, demand
 from .programs import Outline
 
@@ -23,8 +24,13 @@ def escaped(text: str) -> str:
 def sort_text(value: str | int) -> str:
     if isinstance(value, str):
         return re.sub("[\0-!]", lambda low: f"!{ord(low[0]):02x}", value)
-    is_valid = type(value) is int and abs(value) < 2**53
+    is_valid = type(value) is int and abs(value) < 10**DIGITS_MAX
     demand(is_valid, "a sort value must be a string or an integer")
+    length = len(str(abs(value)))
+    if value >= 2**53:
+        return f":{length:03}{value}"
+    if value <= -(2**53):
+        return f"--{DIGITS_MAX - length:03}{10**length + value:0{length}}"
     return f"-{2**53 + value:016}" if value < 0 else f"{value:016}"
 
 
@@ -53,16 +59,15 @@ def declared_value(outline: Outline | None, name: str, value: Any) -> Any:
     """Adds the defaults of a row's fields. Python cannot migrate, so it refuses an old row."""
     shape = (outline or {}).get("shapes", {}).get("rows", {}).get(name, {})
     if outline is None or shape.get("type") != "object" or not isinstance(value, dict):
-        return value
+        return from_stored(value, shape)
     fields = shape["fields"]
     lacked = {field: fields[field] for field in fields if field not in value}
     has_other = "rest" not in shape and "migrations" in outline and value.keys() - fields.keys()
     if has_other or not all(one.get("optional") for one in lacked.values()):
         reason = f"a row of {name} has an earlier form, until the deployment finishes"
         raise RefusalError.of(f"a read of {name}", "invalid-row", reason)
-    return value | {
-        key: deepcopy(one["default"]) for key, one in lacked.items() if "default" in one
-    }
+    defaults = {key: deepcopy(one["default"]) for key, one in lacked.items() if "default" in one}
+    return from_stored(value | defaults, shape)
 
 
 def id_parts(outline: Outline | None, name: str) -> list[str] | None:
@@ -79,6 +84,7 @@ def row_key(outline: Outline | None, name: str, id: Any) -> str:
     parts = id if isinstance(id, list | tuple) else ()
     given = [{str: "string", int: "number"}.get(type(part), "") for part in parts]
     is_valid = len(given) > 1 and all(given) and types in (None, given)
+    is_valid = is_valid and all(isinstance(part, str) or abs(part) < 2**53 for part in parts)
     demand(is_valid, f"the id of a row of {name} must be a list of {types or 'parts'}")
     return f"{name}:{escaped(str(parts[0]))}/{' '.join(map(sort_text, parts[1:]))}"
 

@@ -5,6 +5,7 @@ from bisect import bisect_right
 from dataclasses import dataclass
 from typing import Any
 
+from .bigints import from_stored
 from .declared import undeclared
 from .errors import EventsMissedError, TableError, demand
 from .indexes import checked_limit, checked_name
@@ -89,7 +90,8 @@ def read_events(
     while row := rows.get(f"{key}/{handled + 1:016}"):
         handled += 1
         cursor = cursor_of(handled, row["timeMs"])
-        events.append(Event(*point, row["value"], row["timeMs"], cursor))
+        value = from_stored(row["value"], shapes["events"].get(stream) if shapes else None)
+        events.append(Event(*point, value, row["timeMs"], cursor))
     if count and not events:
         raise missed("an owner has deleted one", handled + 2)
     return EventPage(*point, events, cursor, handled < last)

@@ -27,7 +27,7 @@ PAGE_ROWS_MAX = 500
 SLICE_COUNT = 256
 SHARD_NAMES = "0123456789abcdef"
 # How a position writes a number.
-NUMBER = "-?[0-9]{16}"
+NUMBER = "-?[0-9]{16}|(?:--|:)[0-9]{19,}"
 
 
 @dataclass(frozen=True)
@@ -153,7 +153,7 @@ def _fit_index(
         return True
     # Only its row can tell a string of 16 digits from a number.
     [row] = opened.values(f"{collection}:{escaped(id)}")
-    return number[1] in id or f'"{number[1]}' in str(canonical(row))
+    return number[1] in id or f'"{number[1]}' in str(canonical(row)).replace('{"$bigint":"', "")
 
 
 def _mark_of(table: bytes, prefix: str) -> str:
@@ -191,7 +191,7 @@ def _entries(
 def _group_text(group: str | float) -> str:
     if isinstance(group, str):
         return escaped(group)
-    is_valid = type(group) in (bool, int, float) and abs(group) < 2**53
-    expected = "a string, a boolean, or a number that is below 2^53 in magnitude and not NaN"
+    is_valid = type(group) in (bool, int) or (type(group) is float and abs(group) < 2**53)
+    expected = "a string, a boolean, an int, or a float that is below 2^53 in magnitude and not NaN"
     demand(is_valid, f"the group of an index must be {expected}")
     return str(canonical(group))

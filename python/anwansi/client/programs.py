@@ -51,10 +51,10 @@ def fetch_installed(source: Source, table: bytes, cid: bytes) -> Installed:
         raise
     text = _custom_text(program, RUNTIME_SECTION)
     runtime = int(text) if text.isdigit() and len(text) < 10 else 2
-    return Installed(is_definition(program), runtime, _outline_of(program))
+    return Installed(is_definition(program), runtime, outline_of(program))
 
 
-def _outline_of(program: bytes) -> Outline | None:
+def outline_of(program: bytes) -> Outline | None:
     try:
         outline = json.loads(_custom_text(program, OUTLINE_SECTION))
     except ValueError:

@@ -17,6 +17,7 @@ from ..checker.values import Refused, types
 from ..errors import AnwansiError
 from ..trust import Trust
 from .batch import Message, checked_key, encode_batch, is_text
+from .bigints import Shape, to_stored
 from .block_age import BlockAges
 from .calls import Called, reply_of
 from .declared import NAME, RowId, meant_key, meant_prefix
@@ -28,7 +29,7 @@ from .keys import Account, CheckedSigner, Signer, read_account, read_token
 from .node import Node
 from .node_list import ListedNode, NodeList
 from .outcomes import Applied
-from .programs import entries_of, fetch_program, is_definition
+from .programs import entries_of, fetch_program, is_definition, outline_of
 from .ranges import read_range
 from .reader import Entry, Reader, status_or_empty
 from .transaction import MESSAGE_FUEL_MAX, Basis, Write
@@ -154,6 +155,7 @@ class Table:
         self._programs: dict[bytes, tuple[str, ...]] = {}
         self._bases: deque[Basis] = deque(maxlen=1)
         self._has_definition = False
+        self._inputs: dict[str, Shape] = {}
 
     def get(self, key: str, *, allow_other_rows: bool = False) -> Row:
         """The key of a definition's row is `COLLECTION:ID`, with the id as you know it.
@@ -257,9 +259,10 @@ class Table:
             demand((id is None) == (created_ms is None), "give both id and created_ms, or neither")
             _check_seconds(timeout)
             once = {} if id is None else {"id": id, "createdMs": created_ms}
-            given = {} if input is ... else {"input": input}
-            line = Message(key=checked_name(name), message={**given, **once})
+            checked_name(name)
             self._check_definition(self._reader.retrying(timeout))
+            given = {} if input is ... else {"input": to_stored(input, self._inputs.get(name))}
+            line = Message(key=name, message={**given, **once})
             # Each attempt is a new order, or a retry would get an earlier refusal again.
             batch, reader = encode_batch([line]), self._reader.retrying(timeout)
             _check_whole("fuel", fuel, 1, MESSAGE_FUEL_MAX)
@@ -334,6 +337,7 @@ class Table:
         if cid is None or not is_definition(program := fetch_program(reader.node, cid)):
             raise no_definition(head)
         self._programs[cid] = entries_of(program)
+        self._inputs = (outline_of(program) or {}).get("shapes", {}).get("inputs", {})
         self._has_definition = True
 
     def _read_fields(self, head: Entry) -> dict[str, Any]:
