@@ -33,6 +33,8 @@ type ViewDialect = {
   /** `type` is NULL if the value is missing. */
   readonly field: (field: string | null) => { readonly type: string; readonly value: string };
   readonly constant: (json: string) => string;
+  /** What `converted` takes for the stored form of a `bigint`, or else `failure`. */
+  readonly bigint: (json: string, failure: string) => string;
   readonly typeNames: Readonly<Record<ValueColumn['type'], readonly string[]>>;
   readonly converted: (value: string, type: ValueColumn['type']) => string;
   /** Fails with an error that quotes the message. It has the type of a JSON value. */
@@ -60,9 +62,17 @@ const sqlite: ViewDialect = {
     return { type: `(select type ${member})`, value: `(select value ${member})` };
   },
   constant: (json) => `json_extract(${json}, '$')`,
+  bigint: (json, failure) => {
+    const digits = `json_extract(${json}, '$."$bigint"')`;
+    const integer = sqlite.integer(digits);
+    const advice = 'read its digits from the stored row, or use PostgreSQL';
+    const huge = sqlite.failure(`'the row ' || key || ' has more than 64 bits; ${advice}'`);
+    return `case when cast(${integer} as text) = ${digits} then ${integer} when ${digits} is null then ${failure} else ${huge} end`;
+  },
   typeNames: {
     string: ['text'],
     number: ['integer', 'real'],
+    bigint: ['object'],
     boolean: ['true', 'false'],
     json: [],
   },
@@ -94,11 +104,19 @@ const postgres: ViewDialect = {
     return { type: `jsonb_typeof(${value})`, value };
   },
   constant: (json) => `${json}::jsonb`,
-  typeNames: { string: ['string'], number: ['number'], boolean: ['boolean'], json: [] },
+  bigint: (json, failure) => `coalesce(${json} -> '$bigint', ${failure})`,
+  typeNames: {
+    string: ['string'],
+    number: ['number'],
+    bigint: ['object'],
+    boolean: ['boolean'],
+    json: [],
+  },
   converted: (value, type) =>
     ({
       string: `${value} #>> '{}'`,
       number: `${value}::numeric`,
+      bigint: `(${value} #>> '{}')::numeric`,
       boolean: `${value}::boolean`,
       json: value,
     })[type],
@@ -130,12 +148,13 @@ function valueExpression(sql: ViewDialect, collection: SqlCollection, column: Va
   const { type, fallback } = column;
   const found = sql.field(column.field);
   const failure = sql.failure(`'the row ' || key || ' does not match the definition${advice}'`);
+  const plain = (json: string): string => (type === 'bigint' ? sql.bigint(json, failure) : json);
   const given =
-    fallback === null ? 'null' : sql.constant(sql.text(JSON.stringify(fallback ?? null)));
+    fallback === null ? 'null' : plain(sql.constant(sql.text(JSON.stringify(fallback ?? null))));
   const cases = [
     `when '' then ${fallback === undefined ? failure : given}`,
     "when 'null' then null",
-    ...sql.typeNames[type].map((name) => `when '${name}' then ${found.value}`),
+    ...sql.typeNames[type].map((name) => `when '${name}' then ${plain(found.value)}`),
     `else ${type === 'json' ? found.value : failure}`,
   ];
   const value = `case coalesce(${found.type}, '') ${cases.join(' ')} end`;

@@ -3,6 +3,7 @@ import { isRecord, parseJson } from '../../../protocol/json.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { oneLine } from '../../base/text.ts';
+import { isStoredBigint } from '../../definition/bigints.ts';
 import { fits64Bits } from '../../engines/reader/cells/numbers.ts';
 import type { DeclaredFile } from '../../engines/reader/source.ts';
 import type { FileWithWarnings } from '../../engines/sql/table-reader.ts';
@@ -20,6 +21,8 @@ import { pagesOf } from './pages.ts';
 const columnTypes = {
   string: 'text',
   number: 'integer',
+  // Beyond 64 bits, a column of integers would become text, and sort as text.
+  bigint: 'decimal',
   boolean: 'boolean',
   json: undefined,
 } as const;
@@ -43,6 +46,11 @@ function idOf(ids: readonly IdColumn[], text: string): readonly unknown[] | null
   return parts.every((one) => typeof one === 'string' || Number.isSafeInteger(one)) ? parts : null;
 }
 
+const isHuge = (value: unknown): boolean =>
+  typeof value === 'string' && /^-?\d{19,}$/.test(value) && !fits64Bits(value);
+const jsonOf = (value: unknown): string =>
+  typeof value === 'bigint' ? `${value}` : JSON.stringify(value);
+
 type RowCell = readonly [column: string, value: unknown];
 
 /** Returns the function that gives the cells of a row; null for one that the definition would not store. */
@@ -57,7 +65,8 @@ function cellReader(collection: SqlCollection): (key: string, row: unknown) => R
     if (id === null || formerFields.some(has) || !filledFields.every(has)) return null;
     const cells = ids.map((column, at): RowCell => [column.name, id[at]]);
     for (const { name: column, field, type, fallback } of columns) {
-      const value = field === null ? row : has(field) ? Object(row)[field] : fallback;
+      const stored = field === null ? row : has(field) ? Object(row)[field] : fallback;
+      const value = type === 'bigint' && isStoredBigint(stored) ? BigInt(stored.$bigint) : stored;
       if (value === undefined || (value !== null && type !== 'json' && typeof value !== type))
         return null;
       cells.push([column, value]);
@@ -89,7 +98,7 @@ export function collectionFile(
     const advice = `finish the deployment with \`anwansi table deploy\`, or query the stored rows with FROM ${quoted(version.name)}`;
     throw new SqlError('SQL_TABLE', `${problem}; ${advice}`);
   };
-  /** By column, the key of a row that has a string of digits beyond 64 bits. */
+  /** By column, the key of a row that has a `bigint` or a string of digits beyond 64 bits. */
   const hugeKeys = new Map<string, string>();
   async function* open(): AsyncGenerator<Uint8Array> {
     const cellsOf = cellReader(collection);
@@ -99,9 +108,8 @@ export function collectionFile(
         cellsOf(key, row) ??
         refuse(`the row ${quoted(key)} does not match the definition of ${path}`);
       for (const [column, value] of cells)
-        if (typeof value === 'string' && /^-?\d{19,}$/.test(value) && !fits64Bits(value))
-          hugeKeys.set(column, key);
-      return `{${cells.map((cell) => cell.map((part) => JSON.stringify(part)).join(':')).join()}}`;
+        if (isHuge(typeof value === 'bigint' ? `${value}` : value)) hugeKeys.set(column, key);
+      return `{${cells.map((cell) => cell.map(jsonOf).join(':')).join()}}`;
     };
     // The reader recognizes JSON by this list, even if no row follows.
     yield bytesOfLines(['[]']);

@@ -14,7 +14,7 @@ export type ValueColumn = {
   readonly name: string;
   /** Null if the column has the whole row. */
   readonly field: string | null;
-  readonly type: IdColumn['type'] | 'boolean' | 'json';
+  readonly type: IdColumn['type'] | 'bigint' | 'boolean' | 'json';
   /** The value for a row that lacks the field. Undefined if every row must have the field. */
   readonly fallback: unknown;
 };
@@ -62,7 +62,8 @@ function optionsOf(shape: ValueShape): readonly ValueShape[] {
 
 function typeOf(shapes: readonly ValueShape[]): ValueColumn['type'] {
   const [type, other] = new Set(shapes.flatMap(optionsOf).map((one) => one.type));
-  const isScalar = type === 'string' || type === 'number' || type === 'boolean';
+  const isScalar =
+    type === 'string' || type === 'number' || type === 'bigint' || type === 'boolean';
   return isScalar && other === undefined ? type : 'json';
 }
 

@@ -336,6 +336,45 @@ describe('amounts that are strings of digits', () => {
   });
 });
 
+describe.for(['sql', 'sqlite', 'postgres'])('a bigint in %s', (engine) => {
+  const it = test.skipIf(engine === 'postgres' && lacksPostgres);
+  const schema = v.object({ 'a b': v.nullable(v.bigint()), fee: v.optional(v.bigint(), 7n) });
+  const outline = outlineOfData({ rows: { cash: collection(schema) } });
+  const openWith = (...amounts: unknown[]) => {
+    const stored = (one: unknown) => (typeof one === 'bigint' ? { $bigint: `${one}` } : one);
+    const rows = amounts.map((one, at) => [`cash:${at}`, { 'a b': stored(one) }]);
+    return open(engine, outline, Object.fromEntries(rows));
+  };
+  const total = 'sum("a b") + sum(fee)';
+  const sum = `select ${engine === 'sql' ? total : `cast(${total} as text)`} as total from @cash`;
+  const sorted = 'select id from @cash where "a b" > -4 order by "a b"';
+  const textsOf = (rows: readonly Row[]) => rows.flatMap((row) => Object.values(row).map(String));
+
+  it('is a whole number that sums and sorts exactly', async () => {
+    const query = await openWith(2n ** 62n + 1n, -3n, 10n, 9n, null);
+    expect(textsOf(await query(sum))).toEqual([`${2n ** 62n + 17n + 35n}`]);
+    expect(textsOf(await query(sorted))).toEqual(['1', '3', '2', '0']);
+  });
+
+  it('is exact beyond 64 bits, or an error in SQLite', async () => {
+    for (const huge of [2n ** 64n + 1n, 10n ** 45n + 1n]) {
+      const query = await openWith(huge, 9n, huge - 1n);
+      if (engine === 'sqlite') {
+        await expect(query(sum)).rejects.toThrow('more than 64 bits');
+        continue;
+      }
+      expect(textsOf(await query(sum))).toEqual([`${2n * huge + 29n}`]);
+      expect(textsOf(await query(sorted))).toEqual(['1', '2', '0']);
+      expect(textsOf(await query(`select id from @cash where "a b" = ${huge}`))).toEqual(['0']);
+    }
+  });
+
+  it('fails for a row with another type', async () => {
+    for (const other of [5, '5', { other: '5' }])
+      await expect((await openWith(other))(sum)).rejects.toThrow('does not match the definition');
+  });
+});
+
 describe.for(['sqlite', 'postgres'])('the views of %s', (engine) => {
   // It needs Debian's package postgresql.
   const it = test.skipIf(engine === 'postgres' && lacksPostgres);
