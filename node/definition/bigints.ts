@@ -6,6 +6,12 @@
  */
 import { demand, isPlain } from './checks.ts';
 
+/**
+ * Each call pays for the memory of its program. A build therefore defines `omitsBigints` if the author's code cannot
+ * make one, and the bundler drops what only the other branches use. It needs that test written out in each place.
+ */
+export type BuildFlags = { readonly omitsBigints?: boolean };
+
 export type StoredBigint = { readonly $bigint: string };
 
 /** Where a value can have a `bigint`. `placesOf` in `shapes.ts` finds them, and returns null if there are none. */
@@ -41,8 +47,14 @@ export function digitsOf(value: bigint): string {
 const isDigits = (text: unknown): text is string =>
   typeof text === 'string' && digitsPattern.test(text);
 
+/** The name of an object's only field, as JSON sees it. */
+function soleName(value: unknown): string {
+  const names = isPlain(value) ? Object.keys(value).filter((one) => value[one] !== undefined) : [];
+  return names.length === 1 ? names[0]! : '';
+}
+
 export const isStoredBigint = (value: unknown): value is StoredBigint =>
-  isDigits((value as StoredBigint | null)?.$bigint) && Object.keys(value!).length === 1;
+  isDigits((value as StoredBigint | null)?.$bigint) && soleName(value) === '$bigint';
 
 type PlaceChange = (part: unknown, places: BigintPlaces) => unknown;
 
@@ -79,10 +91,14 @@ const revivedPart = (part: unknown): unknown =>
 
 /** Leaves a `bigint` at any other place to the checks of JSON, which reject it. */
 export const toStored = (value: unknown, places: BigintPlaces | null): unknown =>
-  places === null ? value : changed(value, places, storedPart);
+  (globalThis as BuildFlags).omitsBigints || places === null
+    ? value
+    : changed(value, places, storedPart);
 
 export const fromStored = (value: unknown, places: BigintPlaces | null): unknown =>
-  places === null ? value : changed(value, places, revivedPart);
+  (globalThis as BuildFlags).omitsBigints || places === null
+    ? value
+    : changed(value, places, revivedPart);
 
 /** For files and command lines. Returns the stored form, taking digits and whole numbers where only a `bigint` fits. */
 export function fromDigits(value: unknown, places: BigintPlaces | null): unknown {
@@ -100,5 +116,22 @@ export const storedJson = (value: unknown): string =>
 /** What a program returns for a call. */
 export type StoredReply = { readonly reply: unknown; readonly hasBigints?: true | undefined };
 
+/** Renames the field of an object that looks like the stored form, with any number of `$`. */
+function renamed(part: unknown, rename: (name: string) => string): unknown {
+  const name = soleName(part);
+  const digits = /^\$+bigint$/.test(name) && Object(part)[name];
+  return isDigits(digits) ? { [rename(name)]: digits } : part;
+}
+
+/** Any user can have stored such an object, so it gets one more `$` instead of failing the reply. */
+const escapedPart = (part: unknown): unknown =>
+  typeof part === 'bigint' ? storedPart(part) : renamed(part, (name) => `$${name}`);
+const unescapedPart = (part: unknown): unknown =>
+  isStoredBigint(part) ? revivedPart(part) : renamed(part, (name) => name.slice(1));
+
+/** The `reply` to put beside `hasBigints`. */
+export const storedReply = (reply: unknown): unknown =>
+  (globalThis as BuildFlags).omitsBigints ? reply : changed(reply, everywhere, escapedPart);
+
 export const replyIn = ({ reply, hasBigints }: StoredReply): unknown =>
-  hasBigints === true ? fromStored(reply, everywhere) : reply;
+  hasBigints === true ? changed(reply, everywhere, unescapedPart) : reply;

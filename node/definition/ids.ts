@@ -4,7 +4,7 @@
  * A caller's *horizon* is the earliest `createdMs` that a new id can have. Only ids from before the horizon are
  * removed, and the horizon never moves back, so a retry of a removed id never runs.
  */
-import { everywhere, type StoredReply, toStored } from './bigints.ts';
+import { type StoredReply, storedReply } from './bigints.ts';
 import { demand } from './checks.ts';
 import { callerKey, fitsBytes, sweepKey } from './keys.ts';
 import type { RunningCall } from './runtime.ts';
@@ -100,7 +100,7 @@ export function runOnce(
   const isShortJson = runtime.jsonWithin(reply, replyBytesMax) !== undefined;
   const hasBigints = !isShortJson && runtime.storedText(reply) === null;
   const row: IdRow = hasBigints
-    ? { createdMs, digest, hasBigints, reply: toStored(reply, everywhere) }
+    ? { createdMs, digest, hasBigints, reply: storedReply(reply) }
     : { createdMs, digest, reply };
   rows.set(key, row);
   const isShort = isShortJson || fitsBytes(JSON.stringify(row.reply), replyBytesMax);

@@ -2,7 +2,7 @@
  * The keys of a definition's rows. Each begins with names from the definition and a colon, and a user's text
  * comes only after that colon, so it cannot reach another kind of key.
  */
-import { digitsOf } from './bigints.ts';
+import { type BuildFlags, digitsOf } from './bigints.ts';
 import { demand } from './checks.ts';
 import type { IndexGroup, IndexSortValue } from './types.ts';
 
@@ -93,9 +93,11 @@ export function sortText(value: IndexSortValue): string {
     const cut = (text: string): string => text.slice(0, keyBytesMax + 1);
     return cut(cut(value).replace(/[^"-\uffff]/g, escapedLow));
   }
-  if (typeof value === 'bigint') return bigintText(value);
+  if (!(globalThis as BuildFlags).omitsBigints && typeof value === 'bigint')
+    return bigintText(value);
   demand(Number.isSafeInteger(value), 'a sort value must be a string or a whole number');
-  return value < 0 ? `-${padded(2 ** 53 + value)}` : padded(value);
+  const number = value as number;
+  return number < 0 ? `-${padded(2 ** 53 + number)}` : padded(number);
 }
 
 /** A safe integer has the text of its number. Any other begins with a sign that sorts beyond those, and its length. */

@@ -1,5 +1,5 @@
 /** Turns a definition into the two entry points of a table's program. */
-import { everywhere, toStored } from './bigints.ts';
+import { storedReply } from './bigints.ts';
 import { checkAllowed, type PlainStep, stepOf } from './bulk.ts';
 import { DefinitionMistake, demand, hasOnly, taking } from './checks.ts';
 import { emitterOf } from './events.ts';
@@ -247,7 +247,6 @@ export function programOfDefinition(
     return refuse('invalid-input', `the message of the ${kind} ${key} must be { ${fields} }`);
   };
   // See `replyOf` in `transact.js`.
-  const storedReply = (reply: unknown): unknown => toStored(reply, everywhere);
   Object.assign(transact, { [Symbol.for('anwansi:bigints')]: storedReply });
   return { transact, step: stepOf(call, definition) };
 }

@@ -4,7 +4,7 @@
  * This only saves fuel, because running a schema on every row that is read would use up a call's limit. The
  * check says no to whatever it does not know, and `stored.ts` then runs the schema.
  */
-import { isStoredBigint } from './bigints.ts';
+import { type BuildFlags, isStoredBigint } from './bigints.ts';
 import { isRecord } from './checks.ts';
 import type { SchemaResult, StandardSchema } from './types.ts';
 
@@ -117,7 +117,7 @@ export function typeCheckOf(
       case 'boolean':
         return (value) => typeof value === type;
       case 'bigint':
-        return isStoredBigint;
+        return (globalThis as BuildFlags).omitsBigints ? isUnknown : isStoredBigint;
       case 'null':
         return (value) => value === null;
       case 'any':

@@ -1,5 +1,5 @@
 /** Describes the values of a schema of Valibot or Zod as plain data, without its limits and refinements. */
-import { type BigintPlaces, isStoredBigint, toStored } from './bigints.ts';
+import { type BigintPlaces, type BuildFlags, isStoredBigint, toStored } from './bigints.ts';
 import { isRecord } from './checks.ts';
 import { keepsType, partsOf, schemaCountMax } from './schema-types.ts';
 import { probe } from './schemas.ts';
@@ -177,9 +177,7 @@ export function placesIn(shapes: readonly (ValueShape | undefined)[]): BigintPla
 
 const knownPlaces = new WeakMap<StandardSchema, BigintPlaces | null>();
 
-/** The places at which a schema accepts or returns a `bigint`. It runs no schema. */
-export function placesOf(schema: StandardSchema | undefined): BigintPlaces | null {
-  if (schema === undefined) return null;
+function placesOfSides(schema: StandardSchema): BigintPlaces | null {
   if (!knownPlaces.has(schema))
     knownPlaces.set(
       schema,
@@ -187,6 +185,10 @@ export function placesOf(schema: StandardSchema | undefined): BigintPlaces | nul
     );
   return knownPlaces.get(schema)!;
 }
+
+/** The places at which a schema accepts or returns a `bigint`. It runs no schema. */
+export const placesOf = (schema: StandardSchema | undefined): BigintPlaces | null =>
+  (globalThis as BuildFlags).omitsBigints || schema === undefined ? null : placesOfSides(schema);
 
 function fits(value: unknown, shape: ValueShape | undefined, isExact: boolean): boolean {
   if (shape === undefined) return !isExact;

@@ -7,7 +7,7 @@ import { join, relative, resolve } from 'node:path';
 import { decode } from '@jridgewell/sourcemap-codec';
 import { type BuildOptions, build, type Message } from 'esbuild';
 import { buildFailed, type ProgramSources, sourceless } from '../languages/compiler.ts';
-import { definitionScript } from './definition-module.ts';
+import { definitionFlags, definitionScript } from './definition-module.ts';
 import { portablePaths, shownPath } from './portable-paths.ts';
 import { providedModules, withoutProvidedModules } from './provided-modules.ts';
 import { runtimeFolder } from './runtime-files.ts';
@@ -20,6 +20,8 @@ type BundlePlan = {
   readonly start: BundleStart;
   /** The files that the `browser` field of a package replaces with nothing; null to bundle by real paths. */
   readonly disabled: ReadonlySet<string> | null;
+  /** Constants that replace global names. */
+  readonly flags?: BuildOptions['define'];
 };
 
 export type Bundle = BundlePlan & {
@@ -76,7 +78,8 @@ async function definitionBundle(
   ].find(Boolean);
   if (flaw) throw buildFailed(`the build of ${entry}`, flaw);
   const { code } = await rebundle(plain, { plugins: [withoutProvidedModules] });
-  return rebundle({ ...plain, start: startOf(definitionScript(entry, code), folder) });
+  const start = startOf(definitionScript(entry, code), folder);
+  return rebundle({ ...plain, start, flags: definitionFlags(code) });
 }
 
 /** @throws AuthoringError PROGRAM_BUILD_FAILED with locations in the author's files, PROGRAM_PROJECT */
@@ -142,7 +145,7 @@ export function isOfPackage(path: string): boolean {
  * @throws AuthoringError PROGRAM_BUILD_FAILED
  */
 export async function rebundle(
-  { folder, start, disabled }: BundlePlan,
+  { folder, start, disabled, flags }: BundlePlan,
   more: Pick<
     BuildOptions,
     'charset' | 'define' | 'lineLimit' | 'mangleCache' | 'mangleProps' | 'mangleQuoted' | 'plugins'
@@ -182,7 +185,7 @@ export async function rebundle(
         ...(more.plugins ?? [providedModules]),
         ...(disabled === null ? [] : [portablePaths(disabled, ofPackages)]),
       ],
-      define: { 'process.env.NODE_ENV': '"production"', ...more.define },
+      define: { 'process.env.NODE_ENV': '"production"', ...flags, ...more.define },
     });
     const map = outputFiles.find(({ path }) => path.endsWith('.map'));
     const code = outputFiles.at(-1);
@@ -199,6 +202,7 @@ export async function rebundle(
       folder,
       start,
       disabled,
+      flags,
       bytesByFile: new Map(sizes),
       files,
       code: code!.text,

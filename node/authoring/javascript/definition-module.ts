@@ -34,6 +34,14 @@ const generated: Readonly<Record<string, string>> = {
 /** A property with a name that `extension.ts` provides, unless it is an operation, as in `cancel: data.signed(…)`. */
 const extensionName = /[.{,"'`](schedule|cancel|isScheduled|scan|each)\b(?!:[\w$]+\.)/;
 
+/** A schema, a conversion, a literal, or the totals of a scan. */
+const bigintSource = /type:["'`]bigint|Big(Int|Uint)|\b\d[\da-fA-Fox_]*n\b|[.{,"'`]scan\b/;
+
+/** See `BuildFlags` in `node/definition/bigints.ts`. */
+export function definitionFlags(ownCode: string): Record<string, string> {
+  return { 'globalThis.omitsBigints': `${!bigintSource.test(ownCode)}` };
+}
+
 /**
  * The script of a program whose default export is a definition.
  * @param ownCode - The author's files and packages, without whitespace.

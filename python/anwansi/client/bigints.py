@@ -34,10 +34,24 @@ def from_stored(value: Any, shape: Shape | None) -> Any:
     return _changed(value, [shape], _revived)
 
 
+def from_reply(value: Any) -> Any:
+    """For a reply with `hasBigints`, in which a dict that looks like a number has one more `$`."""
+
+    def change(part: Any, options: list[Shape]) -> Any:
+        name = next(iter(part)) if isinstance(part, dict) and len(part) == 1 else ""
+        is_escaped = re.fullmatch(r"\$\$+bigint", name) and _is_digits(part[name])
+        return {name[1:]: part[name]} if is_escaped else _revived(part, options)
+
+    return _changed(value, [EVERYWHERE], change)
+
+
+def _is_digits(text: object) -> bool:
+    return isinstance(text, str) and re.fullmatch("0|-?[1-9][0-9]{0,998}", text) is not None
+
+
 def _revived(part: Any, _: list[Shape]) -> Any:
     text = part.get("$bigint") if isinstance(part, dict) and len(part) == 1 else None
-    is_digits = isinstance(text, str) and re.fullmatch("0|-?[1-9][0-9]{0,998}", text)
-    return int(part["$bigint"]) if is_digits else part
+    return int(part["$bigint"]) if _is_digits(text) else part
 
 
 def _options(shapes: list[Any]) -> list[Shape]:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from .bigints import EVERYWHERE, from_stored
+from .bigints import from_reply
 from .errors import RefusalError, TableError
 from .outcomes import Applied
 
@@ -26,8 +26,8 @@ def reply_of(name: str, applied: Applied) -> Called:
         if not isinstance(outcome.reply, dict) or "reply" not in outcome.reply:
             raise _fate_unknown(name, "its reply is not that of a definition")
         repeated = outcome.reply.get("repeated") is True
-        shape = EVERYWHERE if outcome.reply.get("hasBigints") is True else None
-        reply = from_stored(outcome.reply["reply"], shape)
+        stored = outcome.reply["reply"]
+        reply = from_reply(stored) if outcome.reply.get("hasBigints") is True else stored
         return Called(reply, applied.version, repeated, applied.receipt)
     if outcome.cause != "refused":
         raise TableError("TABLE_CALL_FAILED", f"{name} has failed: {outcome.refusal}")

@@ -6,10 +6,17 @@ import { memoryTable } from 'anwansi/table/test';
 import fc from 'fast-check';
 import * as v from 'valibot';
 import { describe, expect, test } from 'vitest';
+import { definitionFlags } from '../../../node/authoring/javascript/definition-module.ts';
 import { rowsToImport } from '../../../node/cli/table/import/import.ts';
 import { sendRows } from '../../../node/client/typed/import/import.ts';
 import { prepareImport } from '../../../node/client/typed/import/prepare.ts';
-import { everywhere, fromStored, toStored } from '../../../node/definition/bigints.ts';
+import {
+  everywhere,
+  fromStored,
+  replyIn,
+  storedReply,
+  toStored,
+} from '../../../node/definition/bigints.ts';
 import { sortText } from '../../../node/definition/keys.ts';
 import { memoryFile } from '../../../node/program/input.ts';
 import { deploymentScene, withPlainOperations } from '../../support/definition/deployment.ts';
@@ -23,7 +30,9 @@ const nearEdge = fc
   .chain(([edge, step]) => fc.constantFrom(edge + step, step - edge));
 const whole = fc.oneof(fc.bigInt(), fc.bigInt(-(2n ** 60n), 2n ** 60n), nearEdge);
 const digits = whole.map(String);
-const lookalike = digits.map(($bigint) => ({ $bigint }));
+const lookalike = fc
+  .tuple(fc.constantFrom('$bigint', '$$bigint'), digits)
+  .map(([name, text]) => ({ [name]: text }));
 const large = 2n ** 70n + 1n;
 const limit = 10n ** 20n;
 
@@ -46,6 +55,23 @@ test('any value with bigints comes back from JSON', () => {
   );
   expect(() => toStored([{ $bigint: '1' }], everywhere)).toThrow('would be read back as a bigint');
   expect(() => toStored(10n ** 999n, everywhere)).toThrow('at most 999 digits');
+});
+
+test('a reply escapes what looks like a bigint', () => {
+  fc.assert(
+    fc.property(fc.array(fc.oneof(whole, lookalike)), (given) => {
+      const text = JSON.stringify(storedReply([given, { $bigint: '1', absent: undefined }]));
+      const reply = replyIn({ reply: JSON.parse(text), hasBigints: true });
+      expect(reply).toEqual([given, { $bigint: '1' }]);
+    }),
+  );
+});
+
+test('a build keeps the code for bigints only if the source can make one', () => {
+  const omits = (code: string) => definitionFlags(code)['globalThis.omitsBigints'];
+  for (const code of ['{type:"bigint"}', 'BigInt(a)', 'a*10n', '0xffn', '1_000n', 'data.scan('])
+    expect(omits(code), code).toBe('false');
+  expect(omits('if(type==="bigint")return a1n+10')).toBe('true');
 });
 
 test('the texts of sort values are in the order of the numbers', () => {
@@ -74,7 +100,7 @@ describe.each(['source', 'built'])('the %s program', (kind) => {
         parts: fc.array(fc.tuple(digits, fc.option(whole)), { maxLength: 2 }),
         byName: fc.dictionary(fc.constantFrom('a', '$bigint'), whole, { noNullPrototype: true }),
         either: fc.oneof(whole, digits, fc.integer()),
-        note: digits,
+        note: fc.oneof(digits, lookalike),
       },
       { noNullPrototype: true },
     );
