@@ -53,6 +53,7 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   faults: async () => (await import('./tables/faults.ts')).faultyValidator,
   transactions: async () => (await import('./tables/transactions.ts')).transactions,
   parts: async () => (await import('./tables/parts/parts.ts')).parts,
+  scans: async () => (await import('./tables/scans.ts')).scans,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,
   issuance: async () => (await import('./tables/issuance.ts')).issuance,

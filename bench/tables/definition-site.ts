@@ -18,10 +18,14 @@ const keys = nativeKeys(devAccountSeed(0));
 export async function openDefinitionSite(
   versions: SiteVersions,
   cleanup: (() => unknown)[],
-  { count, preload }: { readonly count?: number; readonly preload?: URL } = {},
+  {
+    count,
+    preload,
+    rules,
+  }: { readonly count?: number; readonly preload?: URL; readonly rules?: number | undefined } = {},
 ): Promise<DefinitionSite> {
   const { root } = versions;
-  const { urls, stop, pid, directory } = await startValidators(root, count, preload);
+  const { urls, stop, pid, directory } = await startValidators(root, count, preload, rules);
   cleanup.push(stop);
   return {
     ...versions,

@@ -30,7 +30,7 @@ import {
 import { conflictRows } from './conflicts.ts';
 import { loneGroupCalls, loneSeatRow } from './lone-seat.ts';
 import {
-  type NetworkShape,
+  cappedSix,
   openProbedNetwork,
   type ProbedNetwork,
   type Run,
@@ -41,10 +41,7 @@ import {
 import type { Splitting } from './splitting.ts';
 import { type WorkloadKind, workloads } from './workloads.ts';
 
-/** The empty turn leaves time for the client. */
-const turns = [[0, 1], [2, 3], [4, 5], []];
-const cappedSix: NetworkShape = { seats: 6, cores: ['0', '1', '0', '1', '0', '1'], turns };
-const share = 1 / turns.length;
+const share = 1 / cappedSix.turns.length;
 const seatCounts = [4, 16, 64, 256];
 /** The smallest network that `large` simulates. Smaller ones get the cost of six real validators. */
 const simulatedSeatsMin = 7;

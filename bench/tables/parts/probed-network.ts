@@ -1,4 +1,4 @@
-/** A network of validator processes under rules 7, each with the probe of `probe.ts`. */
+/** A network of validator processes, each with the probe of `probe.ts`. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,16 @@ export type NetworkShape = Pick<ProbeOptions, 'cores'> & {
   readonly seats: number;
   /** For each turn of the pauser, the seats that run in it. Without turns, nothing is paused. */
   readonly turns?: readonly (readonly number[])[];
+  /** Default: the default rules. */
+  readonly rules?: number;
 };
+
+/** Each validator gets a quarter of a core. The empty turn leaves time for the client. */
+export const cappedSix = {
+  seats: 6,
+  cores: ['0', '1', '0', '1', '0', '1'],
+  turns: [[0, 1], [2, 3], [4, 5], []],
+} as const satisfies NetworkShape;
 
 export type Load = {
   readonly call: () => Promise<unknown>;
@@ -51,14 +60,14 @@ function difference(after: ProbeCounts, before: ProbeCounts): ProbeCounts {
 }
 
 export async function openProbedNetwork(
-  { seats, cores, turns }: NetworkShape,
+  { seats, cores, turns, rules }: NetworkShape,
   cleanup: (() => unknown)[],
 ): Promise<ProbedNetwork> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-probes-'));
   cleanup.push(() => rm(directory, { recursive: true, force: true }));
   const preload = new URL('probe.ts', import.meta.url);
   preload.searchParams.set('options', JSON.stringify({ directory, cores } satisfies ProbeOptions));
-  const site = await openDefinitionSite(versions, cleanup, { count: seats, preload });
+  const site = await openDefinitionSite(versions, cleanup, { count: seats, preload, rules });
   /** The ledger reads the threshold, so it may change only while no node is about to order a group. */
   const tellAll = async (splitting: Splitting): Promise<ProbeReport[]> => {
     await site.synchronized();
