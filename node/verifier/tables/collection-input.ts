@@ -3,7 +3,6 @@ import { isRecord, parseJson } from '../../../protocol/json.ts';
 import { bytesOfLines, linesOfBytes } from '../../../protocol/table/row.ts';
 import { SqlError } from '../../base/sql-error.ts';
 import { oneLine } from '../../base/text.ts';
-import { isStoredBigint } from '../../definition/bigints.ts';
 import { fits64Bits } from '../../engines/reader/cells/numbers.ts';
 import type { DeclaredFile } from '../../engines/reader/source.ts';
 import type { FileWithWarnings } from '../../engines/sql/table-reader.ts';
@@ -51,6 +50,12 @@ const isHuge = (value: unknown): boolean =>
 const jsonOf = (value: unknown): string =>
   typeof value === 'bigint' ? `${value}` : JSON.stringify(value);
 
+/** Returns any other value as it is. @see docs/reference/definition-format.md */
+function bigintOf(stored: unknown): unknown {
+  const digits = /^\{"\$bigint":"(0|-?[1-9]\d{0,998})"\}$/.exec(JSON.stringify(stored))?.[1];
+  return digits === undefined ? stored : BigInt(digits);
+}
+
 type RowCell = readonly [column: string, value: unknown];
 
 /** Returns the function that gives the cells of a row; null for one that the definition would not store. */
@@ -66,7 +71,7 @@ function cellReader(collection: SqlCollection): (key: string, row: unknown) => R
     const cells = ids.map((column, at): RowCell => [column.name, id[at]]);
     for (const { name: column, field, type, fallback } of columns) {
       const stored = field === null ? row : has(field) ? Object(row)[field] : fallback;
-      const value = type === 'bigint' && isStoredBigint(stored) ? BigInt(stored.$bigint) : stored;
+      const value = type === 'bigint' ? bigintOf(stored) : stored;
       if (value === undefined || (value !== null && type !== 'json' && typeof value !== type))
         return null;
       cells.push([column, value]);

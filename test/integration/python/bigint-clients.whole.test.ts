@@ -77,6 +77,7 @@ for wrong in (lambda: bank.call("setFee", "5"), lambda: ids("byBalance", min="5"
         print(error.refusal)
 `;
 
+// It needs Python with the package cryptography.
 test.skipIf(pythonPath === undefined)('Python takes and returns an int', async () => {
   const words = ['-c', script, network.url];
   const { stdout } = await promisify(execFile)(pythonPath!, words, {

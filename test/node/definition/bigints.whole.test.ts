@@ -74,7 +74,7 @@ test('a build keeps the code for bigints only if the source can make one', () =>
   expect(omits('if(type==="bigint")return a1n+10')).toBe('true');
 });
 
-test('the texts of sort values are in the order of the numbers', () => {
+test('encoded sort values are in the order of their numbers', () => {
   fc.assert(
     fc.property(whole, whole, (a, b) => {
       expect(`${sortText(a)} ` < `${sortText(b)} `).toBe(a < b);

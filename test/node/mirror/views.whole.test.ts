@@ -337,6 +337,7 @@ describe('amounts that are strings of digits', () => {
 });
 
 describe.for(['sql', 'sqlite', 'postgres'])('a bigint in %s', (engine) => {
+  // It needs Debian's package postgresql.
   const it = test.skipIf(engine === 'postgres' && lacksPostgres);
   const schema = v.object({ 'a b': v.nullable(v.bigint()), fee: v.optional(v.bigint(), 7n) });
   const outline = outlineOfData({ rows: { cash: collection(schema) } });
