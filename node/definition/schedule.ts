@@ -33,6 +33,8 @@ export type CallSchedule = {
   readonly left: number;
   count: number;
   hash?: string;
+  /** The number at the end of its last id. */
+  twin?: number;
   /** By their keys, the calls that share `left`. */
   soon?: Map<string, { readonly key: string; readonly message: ScheduledMessage }>;
 };
@@ -61,7 +63,9 @@ export function newCallId({ runtime, timeMs }: RunningCall, own: CallSchedule, a
   const prefixes = atMs > timeMs ? [callsPrefix] : [callsPrefix, scansPrefix, failuresPrefix];
   const isTaken = (number: number): boolean =>
     prefixes.some((prefix) => runtime.rowText(prefix + start + hexOf(number, 4)) !== 'null');
-  return start + hexOf(freeNumber(isTaken), 4);
+  // Equal calls usually schedule the same, so one search serves all their ids, and few keys are read.
+  if (own.twin === undefined || isTaken(own.twin)) own.twin = freeNumber(isTaken);
+  return start + hexOf(own.twin, 4);
 }
 
 /** The JSON of an input, as the later call gets it. */

@@ -214,6 +214,18 @@ test.each([
   },
 );
 
+test('equal calls at one time can each schedule many', async () => {
+  const data = defineData({ rows: {}, counters: { runs: {} } });
+  const plan = data.transaction(({ schedule }) => {
+    for (let count = 0; count < 200; count++) schedule('ring', undefined, { atMs: later });
+  });
+  const ring = data.transaction(({ db }) => db.runs.add('ring', 1));
+  const table = await memoryTable(defineTable(data, { plan, ring }), { timeMs: agendaStartMs });
+  for (let count = 0; count < 9; count++) await table.plan();
+  table.$clock.timeMs = later;
+  expect((await table.$counters.runs.get('ring')).value).toBe(1_800);
+});
+
 test('the largest finish keeps its totals for a retry, unless that scans again', async () => {
   const table = await openAgenda();
   await table.load(Array.from({ length: 500 }, (_, at) => holding('a', at, at < 279 ? 100 : 10)));
