@@ -204,7 +204,7 @@ describe('verify', () => {
     const path = file('rich.proof', whole);
     const other = { ...genesis, timeMs: genesis.timeMs + 1 };
     const strange = file('other.json', formatTrust(checkpointOf(other, devPolicy)));
-    const version = whole.with(stateProofMagic.length + 2, 8);
+    const version = whole.with(stateProofMagic.length + 2, 9);
     const dev = ['--trust', 'dev'];
     const cases: [string[], number, string][] = [
       [[file('cut', whole.subarray(0, -1)), ...dev], 4, 'REFUTED: STATE_PROOF_MALFORMED'],
