@@ -21,7 +21,7 @@ export function reportFinding(check: string, outcome: CheckOutcome<unknown>): Re
 
 /** A `writer` is the submitter of a table's batch, and a `caller` that of one transaction. */
 export type AccountInRole = {
-  readonly role: 'submitter' | 'owner' | 'writer' | 'caller';
+  readonly role: 'submitter' | 'owner' | 'writer';
   readonly key: Uint8Array;
 };
 

@@ -128,7 +128,9 @@ export function conclude<Fields extends KindFields>(
     ...(asked.length === 0 ? [] : accounts.map(({ fact }) => fact)),
   ];
   const leadingCount = tableKinds.includes(fields.kind) ? 1 : askedFacts.length;
-  const isLeading = ({ name }: Fact, at: number): boolean => at < leadingCount || name === 'caller';
+  const isCall = outcome?.facts?.some(({ name }) => name === 'operation') === true;
+  const isLeading = ({ name }: Fact, at: number): boolean =>
+    at < leadingCount || (isCall && name === 'writer');
   return {
     ...fields,
     proved: isVerified ? fields.proved : null,

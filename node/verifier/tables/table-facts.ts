@@ -55,9 +55,7 @@ export function controlFacts(
 export function tableAccounts(proved: TaggedProof): readonly AccountInRole[] {
   if ('head' in proved) return [{ role: 'owner', key: proved.head.owner }];
   const owner = { role: 'owner', key: proved.record.owner } as const;
-  const key = proved.record.writer;
-  if (proved.kind === 'outcome') return [owner, { role: 'caller', key }];
-  return isGroup(proved.record) ? [owner] : [owner, { role: 'writer', key }];
+  return isGroup(proved.record) ? [owner] : [owner, { role: 'writer', key: proved.record.writer }];
 }
 
 export function outcomeFacts(

@@ -100,7 +100,7 @@ test('a proof says who called which operation, and tells a repeat and a refusal'
   );
   await call('t1', { cents: 5 });
   const applied = await proof();
-  expect(applied).toMatch(new RegExp(`^caller +${writer}$`, 'm'));
+  expect(applied).toMatch(new RegExp(`^writer +${writer}$`, 'm'));
   expect(applied.split(writer), 'the caller is shown once').toHaveLength(2);
   expect(applied).toMatch(/Signed by \d of the 4 validators, which your trust file does not name/);
   expect(applied).toMatch(

@@ -30,7 +30,7 @@ test('a finish names its version and its totals', async () => {
   const { text, document } = await verified('finish');
   const { totals } = JSON.parse(scanned.result);
   const { version, input } = scanned;
-  expect(text).toContain('caller the schedule');
+  expect(text).toContain('writer the schedule');
   expect(text).toContain(`the finish of a scan of version ${version}, with the id "s"`);
   expect(text).toContain(`sum "0": ${totals.sum[0]}`);
   expect(document.proved.schedule).toEqual({
