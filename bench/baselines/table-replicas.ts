@@ -151,7 +151,6 @@ async function transactions(
       buckets: new Uint8Array(0),
       kernelPath: '',
       groupId: ++lastGroupId,
-      isScan: false,
       changeCount: read.length,
       changesFrom: () => read,
     };

@@ -349,8 +349,6 @@ export type StoredGroup = VersionFiles & {
   readonly kernelPath: string;
   /** The same for all orders of one run of a group, and for no other. */
   readonly groupId: number;
-  /** A sandbox keeps the rows of a scan apart, so that its slices do not displace the changes of a group. */
-  readonly isScan: boolean;
   /** The changes of the group's earlier orders, which a sandbox asks for a few at a time. */
   readonly changeCount: number;
   readonly changesFrom: (index: number) => readonly RowWrite[];
@@ -364,6 +362,8 @@ export type TransactRun<Task = SequenceTask> = {
   readonly explains: boolean;
   /** Only for an executor that `readsTables`. It then uses no function of `rows` but `write`. */
   readonly stored?: StoredGroup;
+  /** Nobody's write waits for this work, so other work may go first. */
+  readonly isBackground?: boolean;
 };
 
 /** What this computer saw of one transaction. It is not part of any result. */

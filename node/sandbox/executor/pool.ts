@@ -167,7 +167,10 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
   const commands = [options.readable, options.tableReadable].flatMap((readable) =>
     readable === undefined ? [] : commandFor(hardening, readable, entry),
   );
-  const pools = commands.map((command) => openPool(command, places, options));
+  const open = (command: ChildCommand): Pool => openPool(command, places, options);
+  const usual = commands.map(open);
+  const background = open({ ...commands.at(-1)!, isBackground: true });
+  const pools = [...usual, background];
   const { submit, crew } = pools[0]!;
   const close = async (): Promise<void> => {
     await Promise.all(pools.map((pool) => pool.close()));
@@ -224,7 +227,8 @@ export async function createExecutor(options: ExecutorOptions): Promise<ChildPoo
     const programPath = absolute(run.programPath);
     const timeout: TaskTimeout = { wallMs: guard(callFuelOf(run.task)) + rowWaitMs, each: 'step' };
     const task: Task = { ...run, kind: 'transact', programPath };
-    return transactOutcome(await pools.at(-1)!.submit(task, timeout, signal, programPath));
+    const pool = run.isBackground ? background : usual.at(-1)!;
+    return transactOutcome(await pool.submit(task, timeout, signal, programPath));
   };
   return {
     width: () => places,

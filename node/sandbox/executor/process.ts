@@ -1,7 +1,9 @@
 /** One sandbox process: starts it, sends it one task at a time, and kills it. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { constants, getPriority, setPriority } from 'node:os';
 import { resolve } from 'node:path';
 import { ProtocolError, tryOrNull } from '../../../protocol/errors.ts';
 import { immediate } from '../../base/async.ts';
@@ -112,9 +114,15 @@ const local = (failure: 'timeout' | 'killed', reason: string): TaskResult => ({
   reason,
 });
 
+/** With ten steps, a child gets about a tenth of the time of others, so a busy node still finishes its scans. */
+function lowerPriority(pid: number): void {
+  const steps = constants.priority.PRIORITY_BELOW_NORMAL;
+  setPriority(pid, Math.min(getPriority() + steps, constants.priority.PRIORITY_LOW));
+}
+
 /** Starts a child. */
 export function startProcess(
-  { command, args }: ChildCommand,
+  { command, args, isBackground }: ChildCommand,
   onFailure?: (failure: SandboxFailure) => void,
 ): SandboxProcess {
   const child = spawn(command, args, {
@@ -125,6 +133,7 @@ export function startProcess(
   });
   alive.add(child);
   raiseOomScore(child.pid);
+  if (isBackground && child.pid !== undefined) lowerPriority(child.pid);
   let stderrTail = '';
   child.stderr!.on('data', (text: Buffer) => {
     stderrTail = (stderrTail + text.toString()).slice(-stderrCharactersMax);

@@ -33,7 +33,12 @@ export function isWrappedBy(
   return wrapper.some((word) => basename(word) === tool);
 }
 
-export type ChildCommand = { readonly command: string; readonly args: readonly string[] };
+export type ChildCommand = {
+  readonly command: string;
+  readonly args: readonly string[];
+  /** Gives the child a smaller share of a busy processor. */
+  readonly isBackground?: boolean;
+};
 
 const run = promisify(execFile);
 

@@ -61,11 +61,8 @@ type SandboxTable = {
 const tableCountMax = 4;
 const tables = recent<SandboxTable>(tableCountMax);
 
-function tableOf(
-  { filesId, isScan, kernelPath }: SentGroup,
-  separator: string | null,
-): SandboxTable {
-  const name = JSON.stringify([filesId, isScan, separator]);
+function tableOf({ filesId, kernelPath }: SentGroup, separator: string | null): SandboxTable {
+  const name = JSON.stringify([filesId, separator]);
   let table = tables.get(name);
   if (table === undefined) {
     const files = new ReadOnlyFiles();

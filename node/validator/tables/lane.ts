@@ -26,14 +26,7 @@ import type {
   TrieRequest,
 } from '../../../protocol/table/host.ts';
 import { LostSubtree } from '../../../protocol/table/trie/view.ts';
-import {
-  abortable,
-  boundedWork,
-  isSliceOver,
-  nextSlice,
-  runInSlices,
-  withTimeout,
-} from '../../base/async.ts';
+import { boundedWork, isSliceOver, nextSlice, runInSlices } from '../../base/async.ts';
 import { tuneHeapForStreaming } from '../../base/heap.ts';
 import type { Executor } from '../../base/interfaces.ts';
 import { nameBlobPaced } from '../../base/name-blob.ts';
@@ -62,8 +55,6 @@ const writeCountMax = 8;
 const writeBytes = 2 * 1024 * 1024;
 /** Milliseconds to keep asking for a blob that no peer has. The table's queue is blocked meanwhile. */
 const timeoutMsMax = 5_000;
-/** Milliseconds for which a slice of a scan lets groups go first, so that long groups cannot make it expire. */
-const sliceWaitMsMax = 1_000;
 
 /** What table lanes need from their node, in addition to what all lanes need. */
 export type TableLaneDeps = {
@@ -80,12 +71,7 @@ export type TableLaneDeps = {
 /** How many parts of a round a seat has run, and how many it was drawn for. */
 export type PartCount = { done: number; readonly total: number };
 
-type RunningTableLane = {
-  readonly job: Uint8Array;
-  readonly kind: TableLaneTask['kind'];
-  readonly progress: PartCount;
-  readonly ended: Promise<void>;
-};
+type RunningTableLane = { readonly job: Uint8Array; readonly progress: PartCount };
 
 type TableHostDeps = TableLaneDeps & {
   readonly blobs: Blobs;
@@ -107,20 +93,6 @@ export function ownPartsOf(running: TableLaneDeps['running'], job: Uint8Array): 
     total += lane.progress.total;
   }
   return total === 0 ? null : { done, total };
-}
-
-/**
- * Call this before each slice of a scan. If the lanes outnumber the sandboxes, it waits for the groups that
- * are running, because each of their orders would otherwise wait for a slice.
- * @see spec/protocol/storage.md B46
- */
-export async function afterGroups(
-  { running, executor }: Pick<TableHostDeps, 'running' | 'executor'>,
-  signal: AbortSignal,
-): Promise<void> {
-  if (running.size <= (executor.width?.() ?? 1)) return;
-  const groups = [...running].filter(({ kind }) => kind === 'group').map(({ ended }) => ended);
-  await withTimeout(abortable(Promise.all(groups), signal), sliceWaitMsMax, () => undefined);
 }
 
 /** Whether a lane computes a group's new rows, and not only records of its parts. */
@@ -153,8 +125,7 @@ export async function runTableTask(
   const host = seatHost(duty, task, { ...parts, programPath }, signal);
   const partCount = task.kind === 'step' ? task.parts.length : 0;
   const progress = { done: 0, total: laneSubtasks(partCount, duty.lanes, duty.lane).length };
-  const ended = Promise.withResolvers<void>();
-  const lane = { job: duty.job, kind: task.kind, progress, ended: ended.promise };
+  const lane = { job: duty.job, progress };
   parts.running.add(lane);
   try {
     const { value, fuel } = parts.lie
@@ -174,7 +145,6 @@ export async function runTableTask(
     throw error instanceof LostSubtree ? new Abstention('unavailable') : error;
   } finally {
     parts.running.delete(lane);
-    ended.resolve();
     await host.written().catch(() => {});
     parts.wrote(task.table);
   }
@@ -277,8 +247,18 @@ function blobWriter(
   return { write, writeList, keep, written: () => writeCollected().finally(writes.finish) };
 }
 
+/** Runs transactions in sandboxes that no group needs. @see spec/protocol/storage.md B46 */
+function inBackground(executor: Executor): Executor {
+  const { transact } = executor;
+  if (transact === undefined) return executor;
+  return {
+    ...executor,
+    transact: (run, signal) => transact({ ...run, isBackground: true }, signal),
+  };
+}
+
 function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostDeps, signal: AbortSignal) {
-  const { executor } = parts;
+  const executor = task.kind === 'scan' ? inBackground(parts.executor) : parts.executor;
   const { table, job } = task;
   // A cancelled transition has no run, but its job keeps running.
   const state = tableStore(new StateCursor(duty.task!.map));
@@ -293,7 +273,7 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostDeps, signal: 
   const reader = keeping.laneReader(task, duty, limits);
   const read = blobReader(parts.supply, reader.read, task, limits);
   const writer = blobWriter(parts, table, { runMs, isVote: makesVersion(duty, task) }, signal);
-  const stored = storedTransactions(executor, signal, task.kind === 'scan');
+  const stored = storedTransactions(executor, signal);
   const transact = async (run: TransactRequest | PartRun, fetch: HostAnswer) => {
     const sandbox = { executor, programPath: parts.programPath!, signal };
     return (
@@ -341,7 +321,6 @@ function seatHost(duty: Duty, task: TableLaneTask, parts: SeatHostDeps, signal: 
         return outcome;
       }
       case 'transact': {
-        if (task.kind === 'scan') await afterGroups(parts, signal);
         const outcome = await transact(request, answer);
         assertOrderOutcome(outcome);
         if (outcome.kind === 'local') throw new Abstention(outcome.class);

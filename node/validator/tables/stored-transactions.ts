@@ -42,11 +42,11 @@ const noReads: Omit<HostRows, 'write'> = {
 };
 
 /**
- * For the orders and parts of one group, or the slices of one scan. `transact` resolves to null, without any
- * effect, if this node must answer the reads: because it lacks rows, or because the sandbox has failed to read them.
+ * For the orders and parts of one group, or the slices of one scan. `transact` resolves to null, without any effect, if this node must
+ * answer the reads: because it lacks rows, or because the sandbox has failed to read them.
  * @see spec/protocol/storage.md B46
  */
-export function storedTransactions(executor: Executor, signal: AbortSignal, isScan = false) {
+export function storedTransactions(executor: Executor, signal: AbortSignal) {
   let groupId = 0;
   let lastView: TrieView | null = null;
   let files: VersionFiles | null = null;
@@ -71,7 +71,6 @@ export function storedTransactions(executor: Executor, signal: AbortSignal, isSc
       ...found,
       kernelPath,
       groupId,
-      isScan,
       changeCount: changed.length,
       changesFrom: (index: number) => changesFrom(changed, index),
     };

@@ -3,10 +3,9 @@
 // Method: run groups and bulk batches on the real keeper, and on a host that has only witnesses.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { immediate } from '../../../../../node/base/async.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../../node/base/temporary.ts';
 import { transactInSandbox } from '../../../../../node/program/transact-host.ts';
-import { afterGroups, runTableTask } from '../../../../../node/validator/tables/lane.ts';
+import { runTableTask } from '../../../../../node/validator/tables/lane.ts';
 import { updateBuckets } from '../../../../../node/validator/tables/trie/store/versions.ts';
 import { hex, utf8 } from '../../../../../protocol/bytes.ts';
 import { pause, unpaced } from '../../../../../protocol/pace.ts';
@@ -173,29 +172,6 @@ test.each([
   const { signal } = new AbortController();
   const lane = runTableTask(duty as never, task as never, parts as never, signal);
   await expect(lane).rejects.toEqual(reason ? expect.objectContaining({ reason }) : error);
-});
-
-test.each([
-  ['group', 1, true],
-  ['group', 2, false],
-  ['step', 1, false],
-])('beside a %s and with %i sandboxes, a slice waits: %s', async (kind, width, waits) => {
-  const other = Promise.withResolvers<void>();
-  const never = new Promise(() => {});
-  const running = new Set<object>([
-    { kind: 'scan', ended: never },
-    { kind, ended: other.promise },
-  ]);
-  const started = vi.fn();
-  const deps = { running, executor: { width: () => width } };
-  afterGroups(deps as never, new AbortController().signal).then(started);
-  // A group that begins later does not prolong the wait.
-  running.add({ kind: 'group', ended: never });
-  await immediate();
-  expect(started).toHaveBeenCalledTimes(waits ? 0 : 1);
-  other.resolve();
-  await immediate();
-  expect(started).toHaveBeenCalledOnce();
 });
 
 test('a loss during a range query is not reported as a fault of the sandbox', async () => {
