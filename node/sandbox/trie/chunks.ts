@@ -22,7 +22,7 @@ import {
   writeCount,
   writeSummary,
 } from '../../../protocol/table/trie/node.ts';
-import { triePathOf } from '../../../protocol/table/trie/path.ts';
+import { sideOf, triePathOf } from '../../../protocol/table/trie/path.ts';
 import { mergedPieces } from '../../../protocol/table/trie/witness.ts';
 
 /** A chunk spans this many bits of a balanced trie, and at most twice as many levels of any other. */
@@ -179,6 +179,21 @@ export class Chunks {
     if (opened?.prefix !== node.prefix || opened.bytes !== node.bytes) throw new LostChunk();
     return opened;
   };
+
+  /** Adds the rows of a subtree to a list. It builds no nodes for its lowest chunks. @throws LostChunk */
+  collect(node: TrieNode, lines: string[] = []): string[] {
+    const leaf = node.isStub && levelOf(node) === 0 ? this.read(placeOfStub(node)) : null;
+    if (leaf?.stubs.length === 0) {
+      const own = leaf.text.slice(0, -1).split('\n');
+      const isInside = sideOf(triePathOf(textAt(own[0]!), this.#separator), node) === 0;
+      if (!isInside || Buffer.byteLength(leaf.text) !== node.bytes) throw new LostChunk();
+      lines.push(...own);
+      return lines;
+    }
+    const { line, left, right } = this.open(node);
+    if (line !== null) lines.push(line);
+    return line === null ? this.collect(right!, this.collect(left!, lines)) : lines;
+  }
 
   /** Stores what is new in a subtree, and returns its stub. @throws LostChunk for a stub without a place */
   save(top: TrieNode): TrieNode {

@@ -4,7 +4,7 @@ import { mark } from '../../assert.ts';
 import { isDue, pause } from '../../pace.ts';
 import { type ScanInput, sliceCountMax } from '../encoding/schedule.ts';
 import { type TableWork, unlessFailed } from '../host.ts';
-import { canonicalText } from '../row.ts';
+import { canonicalText, utf8Length } from '../row.ts';
 import { rangeCost } from '../transact/message.ts';
 import type { TrieNode } from '../trie/node.ts';
 import { TrieOverlay } from '../trie/overlay.ts';
@@ -40,6 +40,11 @@ function* piecesOf(rows: TrieOverlay, grain: TrieGrain, span: PathSpan): TableWo
   const query = spanQuery(grain, span);
   yield* rows.open([query]);
   return yield* rows.view.pacedPieces(query);
+}
+
+function* linesOf(rows: TrieOverlay, page: TrieNode): TableWork<readonly string[]> {
+  const known = rows.view.shortcuts?.lines?.(page);
+  return known ?? (yield* piecesOf(rows, grains.rows, spanOf(page))).map(({ line }) => line!);
 }
 
 /** The slices that a lane has run so far. */
@@ -94,18 +99,18 @@ function* runSlices(
     const end = weight + scanWeightOf(page);
     let isNeeded = false;
     for (let at = sliceAt(weight); at <= sliceAt(end - 1); at++) isNeeded ||= isOwn(at);
-    for (const row of isNeeded ? yield* piecesOf(runner.rows, grains.rows, spanOf(page)) : []) {
+    for (const line of isNeeded ? yield* linesOf(runner.rows, page) : []) {
       if (sliceAt(weight) !== slice) {
         if (lines.length > 0) yield* runner.run(slice, lines);
         if (runner.hasFailed) return;
         slice = sliceAt(weight);
         lines = [];
       }
-      if (isOwn(slice)) lines.push(row.line!);
-      weight += scanWeightOf(row);
+      if (isOwn(slice)) lines.push(line);
+      weight += scanWeightOf({ rows: 1, bytes: utf8Length(line) + 1 });
     }
     weight = end;
-    if (isDue()) yield pause;
+    if (isDue(isNeeded ? page.bytes : 0)) yield pause;
   }
   // The program can refuse a scan without rows, for example because its index is incomplete.
   if (lines.length > 0 || (weight === 0 && isOwn(0))) yield* runner.run(slice, lines);

@@ -126,6 +126,8 @@ export type RowChange = { readonly path: string; readonly line: string };
 export type TrieShortcuts = {
   /** For a stub with a place, whose prefix begins the path. The depth counts from the stub. */
   readonly find: (stub: TrieNode, path: string) => FoundTrieRow | undefined;
+  /** The rows of a small subtree, in order. */
+  readonly lines?: (node: TrieNode) => readonly string[] | undefined;
 };
 
 /** A host has lost a stub that it had passed by a shortcut. The host must abstain. */

@@ -350,6 +350,7 @@ export class TrieVersions {
   laneView(version: StoredTrie): TrieView {
     const view = new TrieView(this.separator, version.top, (stub) => this.#open(version, stub), {
       find: (stub, path) => this.kernel.find(stub, path),
+      lines: (node) => unlessLost(() => this.chunks.collect(node)),
     });
     laneViews.set(view, { versions: this, root: version.root });
     return view;
