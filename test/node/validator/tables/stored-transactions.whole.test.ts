@@ -5,8 +5,10 @@
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import type { Executor } from '../../../../node/base/interfaces.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../../../../node/base/temporary.ts';
 import { driveTable, TableBlobs } from '../../../../node/program/local-table.ts';
 import { LocalTries } from '../../../../node/program/local-tries.ts';
@@ -93,8 +95,12 @@ async function openSeat(rows: Rows, program: Uint8Array, recycleTaskCount = 1_00
     return driveTable(runGroup(group), { blobs: new TableBlobs(), tries: known, sandbox });
   };
   /** Runs a group as a lane does. Returns its result, and the orders whose reads the validator has answered. */
-  const run = async (group: GroupLog, beforeOrder: (place: number) => unknown = () => {}) => {
-    const transactStored = storedTransactions(executor, never).transact;
+  const run = async (
+    group: GroupLog,
+    beforeOrder: (place: number) => unknown = () => {},
+    sandboxes: Executor = executor,
+  ) => {
+    const transactStored = storedTransactions(sandboxes, never).transact;
     const host = new TableHost();
     const answered: number[] = [];
     const read = { ...seat.read(history), isLane: true } as const;
@@ -164,6 +170,21 @@ const summing = [0, 1, 2].map((place) => [
     return sum`,
   ],
 ]);
+
+test('background work has the same result, and only its own sandbox has a lower priority', async () => {
+  const seat = await openSeat(manyRows, programs.evaluating);
+  const { executor } = seat;
+  const group = seat.groupOfLines(summing);
+  const yielding = () => executor.pids().filter((pid) => getPriority(pid) > getPriority());
+  const usual = await seat.run(group);
+  expect(yielding()).toEqual([]);
+  const background: Executor = {
+    ...executor,
+    transact: (run, signal) => executor.transact!({ ...run, isBackground: true }, signal),
+  };
+  expect(await seat.run(group, undefined, background)).toEqual(usual);
+  expect(yielding()).toHaveLength(1);
+});
 
 test('an order can write more rows than one result carries, and the next one reads them', async () => {
   const seat = await openSeat(manyRows, programs.evaluating, 1);

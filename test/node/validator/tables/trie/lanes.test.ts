@@ -147,6 +147,16 @@ test.each([true, false])(
   },
 );
 
+test.each([false, true])(
+  'a scan reads the rows of chunks, unless they are lost: %s',
+  async (isLost) => {
+    const { history, versions } = await filledSeat();
+    const { top, shortcuts } = versions.laneView(versions.get(history.head.root)!);
+    if (isLost) versions.segments.read = () => false;
+    expect(shortcuts!.lines!(top!)).toEqual(isLost ? undefined : linesIn(history.view));
+  },
+);
+
 test.each([
   [new LostSubtree(), 'unavailable'],
   [new TypeError(), undefined],
