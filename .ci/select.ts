@@ -23,6 +23,8 @@ export const always: readonly string[] = [
   'test/integration/tables/{table-ids,table-orders,request-client,certificate-lanes}',
   'test/integration/jobs/lying-node',
   'test/node/client/accounts/fate',
+  // A scan is applied once, also after a crash.
+  'test/integration/tables/scan-kills',
   // The verifier, and what it may contain.
   'test/node/verifier/matrix',
   'test/repository/boundaries',
