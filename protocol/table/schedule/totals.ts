@@ -36,12 +36,13 @@ export type ScanValue = { readonly totals: ScanTotals } | SliceFailure;
 export const emptyScanValue: ScanValue = { totals: /* @__PURE__ */ new Map() };
 
 /** These reasons are part of consensus. This failure comes after that of any slice. */
-const tooLarge: SliceFailure = {
+const tooLarge = (): SliceFailure => ({
   cause: 'too-large',
   reason: `a scan has at most ${totalCountMax} totals, with ${totalsBytesMax} bytes as JSON`,
   slice: sliceCountMax,
-};
-const notTotals = `the reply of a slice must be totals of at most ${digitsMax.slice} digits`;
+});
+const notTotals = (slice: number): SliceFailure =>
+  invalidSlice(slice, `the reply of a slice must be totals of at most ${digitsMax.slice} digits`);
 
 export function invalidSlice(slice: number, reason: string): SliceFailure {
   return { cause: 'invalid', reason, slice };
@@ -76,7 +77,7 @@ export function sliceValueOf(outcome: string, slice: number): ScanValue {
   const end = parseOutcome(outcome);
   if (end.cause !== null) return { ...end, slice };
   const totals = totalsOf(end.reply, digitsMax.slice);
-  return totals === null ? invalidSlice(slice, notTotals) : { totals };
+  return totals === null ? notTotals(slice) : { totals };
 }
 
 /** More slices never remove a total, so whether these limits are exceeded does not depend on the order. */
@@ -91,7 +92,7 @@ export function mergeScanValues(a: ScanValue, b: ScanValue): ScanValue {
   }
   let nameBytes = 0;
   for (const key of totals.keys()) nameBytes += utf8Length(quoted(key)) - kindLength;
-  return totals.size > totalCountMax || nameBytes > totalsBytesMax ? tooLarge : { totals };
+  return totals.size > totalCountMax || nameBytes > totalsBytesMax ? tooLarge() : { totals };
 }
 
 export function encodeScanValue(value: ScanValue): Uint8Array {
@@ -101,7 +102,7 @@ export function encodeScanValue(value: ScanValue): Uint8Array {
 function failureOf(value: unknown): SliceFailure | null {
   const { cause, reason, slice } = Object(value) as SliceFailure;
   const isFailure =
-    [...failureCauses, tooLarge.cause].includes(cause) &&
+    [...failureCauses, tooLarge().cause].includes(cause) &&
     typeof reason === 'string' &&
     reason.length <= tableReasonLengthMax &&
     reason.isWellFormed() &&
@@ -113,7 +114,7 @@ function failureOf(value: unknown): SliceFailure | null {
 export function decodeScanValue(bytes: Uint8Array): ScanValue {
   const value = unlessThrown(InvalidRow, () => parseJsonText(textOfBytes(bytes)));
   const totals = totalsOf(value, digitsMax.merged);
-  return totals === null ? (failureOf(value) ?? invalidSlice(0, notTotals)) : { totals };
+  return totals === null ? (failureOf(value) ?? notTotals(0)) : { totals };
 }
 
 /** Adds the value of a lane to that of the earlier lanes, if there were any. */
@@ -133,5 +134,5 @@ export function failedScanResult({ cause, reason }: Omit<SliceFailure, 'slice'>)
 export function scanResultOf(value: ScanValue): string {
   if ('slice' in value) return failedScanResult(value);
   const text = totalsText(value.totals);
-  return utf8Length(text) > totalsBytesMax ? failedScanResult(tooLarge) : `{"totals":${text}}`;
+  return utf8Length(text) > totalsBytesMax ? failedScanResult(tooLarge()) : `{"totals":${text}}`;
 }
