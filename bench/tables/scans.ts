@@ -176,7 +176,8 @@ const small: ScanSection = async (effort, cleanup) => {
   const open = await fourValidators(cleanup);
   const openAmong = (rowCount: number) =>
     openCoupon(open, { name: `among-${rowCount}`, holdings: 100, otherHoldings: rowCount - 100 });
-  const [large, smaller] = [await openAmong(largeRowCount), await openAmong(1_000)];
+  const large = await openAmong(largeRowCount);
+  const smaller = await openAmong(1_000);
   // A table pauses its schedule after each finish, which must not count toward the next scan.
   const rested = (name: string, scan: () => Promise<void>) => ({
     name,

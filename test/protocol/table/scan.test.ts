@@ -65,12 +65,12 @@ test('any lanes, merged in any order, give the totals of a serial run', () => {
       ...(below(40) === 0 && { padding: 'x'.repeat(below(16_000)) }),
     }));
     const others = Array.from({ length: below(200) }, (_, at) => [`other:${at}`, at] as const);
-    const [from, end] = [below(1_000), 500 + below(2_500)].map(
-      (at) => `h/${`${at}`.padStart(5, '0')}`,
-    );
+    const keyAt = (at: number) => `h/${`${at}`.padStart(5, '0')}`;
+    const from = keyAt(below(1_000));
+    const end = keyAt(500 + below(2_500));
     const cases: [ScanRanges, typeof rows][] = [
       [null, rows],
-      [[['h/', from!, end!]], rows.filter(([name]) => name >= from! && name < end!)],
+      [[['h/', from, end]], rows.filter(([name]) => name >= from && name < end)],
       [
         [
           ['h/02', 'h/02', null],

@@ -8,7 +8,8 @@ const funds = 10n ** 20n;
 
 async function openMarket(issuerFunds = funds) {
   const house = await memoryTable(definition);
-  const [alpha, beta] = [house.$as('alpha'), house.$as('beta')];
+  const alpha = house.$as('alpha');
+  const beta = house.$as('beta');
   await house.found(house.$writer!);
   await house.admit({ key: alpha.$writer!, bank: 'alpha' });
   await house.admit({ key: beta.$writer!, bank: 'beta' });
