@@ -53,7 +53,7 @@ test('every key that the ledger uses has a known kind', () => {
   const named = projectFiles('protocol/ledger/**/*.ts')
     .flatMap((path) => [
       ...readFileSync(new URL(path, root), 'utf8').matchAll(
-        /(?:utf8\(|stateKey\(|keptTag = )['`]([a-z][\w-]*)/g,
+        /(?:utf8\(|stateKey\(|indexTime\(cursor, |keptTag = )['`]([a-z][\w-]*)/g,
       ),
     ])
     .map(([, kind]) => kind);
