@@ -27,7 +27,7 @@ async function build(file: string): Promise<void> {
 beforeAll(async () => {
   const files = ['before', 'after'].map((name) => `bench/tables/migration/${name}.ts`);
   const builds = [...files, 'test/support/definition/lines.ts'].map(build);
-  await Promise.all([terminal.startDev('--nodes 4'), ...builds]);
+  await Promise.all([terminal.startDev('--nodes 4 --rules 8'), ...builds]);
 });
 
 async function table(line: string, exitCode = 0) {
@@ -39,23 +39,40 @@ async function table(line: string, exitCode = 0) {
   return ended;
 }
 
-test('shared owners approve a migration once each, and an audit sees no edit', async () => {
-  const rows = Array.from({ length: 300 }, (_, at) => `a${at},north,${at}\n`);
-  writeFileSync(terminal.at('accounts.csv'), `name,branch,cents\n${rows.join('')}`);
-  await table('create bank --program before.wasm --owners dev0 dev1 --threshold 2');
-  await table('call bank load --from accounts.csv --key name');
-  const deploy = 'deploy dev0/bank --program after.wasm';
-  const { document } = await table(`${deploy} --dry-run --account dev5 --json`);
-  expect(document.data.steps).toContain('move the rows of accounts into customers: 300 rows');
-  expect((await table(deploy)).out).toContain('approval 1 of 2');
-  expect((await table('get bank accounts:a7')).out).toContain('"cents":7');
-  await table(`${deploy} --account dev1`);
-  expect((await table('get bank customers:a7')).out).toContain('{"balance":7,"branch":"north"}');
-  const again = await table(`${deploy} --json`);
-  expect(again.document.data).toMatchObject({ steps: [], isInstalled: false });
-  const audit = await table('audit bank --since 0 --program before.wasm --program after.wasm');
-  expect(audit.out).toContain('VERIFIED');
-});
+// A table without tokens cannot pay for a scan.
+test.each([
+  ['bank', 'bulk batches', 0],
+  ['funded', 'a scan', 100_000_000_000],
+])(
+  'shared owners approve a migration of %s once each, which ends with %s',
+  async (name, _, tokens) => {
+    const rows = Array.from({ length: 300 }, (_, at) => `a${at},north,${at}\n`);
+    writeFileSync(terminal.at('accounts.csv'), `name,branch,cents\n${rows.join('')}`);
+    const created = await table(
+      `create ${name} --program before.wasm --owners dev0 dev1 --threshold 2`,
+    );
+    if (tokens > 0)
+      await terminal.paste(`anwansi account send --to ${created.out.trim()} --tokens ${tokens}`);
+    await table(`call ${name} load --from accounts.csv --key name`);
+    const deploy = `deploy dev0/${name} --program after.wasm`;
+    const { document } = await table(`${deploy} --dry-run --account dev5 --json`);
+    expect(document.data.steps).toContain('move the rows of accounts into customers: 300 rows');
+    expect((await table(deploy)).out).toContain('approval 1 of 2');
+    const before = await table(`get ${name} accounts:a7 --json`);
+    expect(before.document.data.value.cents).toBe(7);
+    await table(`${deploy} --account dev1`);
+    expect((await table(`get ${name} customers:a7`)).out).toContain(
+      '{"balance":7,"branch":"north"}',
+    );
+    const again = await table(`${deploy} --json`);
+    expect(again.document.data).toMatchObject({ steps: [], isInstalled: false });
+    const audit = await table(`audit ${name} --since 0 --program before.wasm --program after.wasm`);
+    expect(audit.out).toContain('VERIFIED');
+    const { version } = (await table(`status ${name} --json`)).document.data;
+    const last = await table(`log ${name} --at ${version} -v`);
+    expect(last.err.includes('The scan read version'), last.err).toBe(tokens > 0);
+  },
+);
 
 test('a program that strands rows is refused by deploy and by configure, unless that is unchecked', async () => {
   const text = "{ from: 'customers', into: 'accounts' }";
