@@ -122,10 +122,16 @@ function runFinish(
     if (failure.cause === 'refused') refuse(failure.reason);
     throw new Error(`the scan has failed (${failure.cause}): ${failure.reason}`);
   }
-  const [added, minimums, maximums] = [totals.sum, totals.min, totals.max].map(
-    (named = {}) => new Map(Object.entries(named).map(([name, text]) => [name, BigInt(text)])),
-  );
-  return finish(context, { totals: added, minimums, maximums, version, timeMs }, input);
+  const parsed = (named: Readonly<Record<string, string>> = {}): Map<string, bigint> =>
+    new Map(Object.entries(named).map(([name, text]) => [name, BigInt(text)]));
+  const result = {
+    totals: parsed(totals.sum),
+    minimums: parsed(totals.min),
+    maximums: parsed(totals.max),
+    version,
+    timeMs,
+  };
+  return finish(context, result, input);
 }
 
 /** @param parts - Its `handlerOf` gives a transaction the functions of the schedule. */

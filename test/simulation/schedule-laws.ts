@@ -41,7 +41,8 @@ export class ScheduleLaws {
       const isChanged = this.#followVersions();
       const { isScanning, counts } = this;
       if (wasScanning && isScanning) {
-        const [earlier, later] = [before, chain].map(({ map }) => new StateCursor(map).skippedMs());
+        const earlier = new StateCursor(before.map).skippedMs();
+        const later = new StateCursor(chain.map).skippedMs();
         counts.versionsInScan += Number(isChanged);
         counts.epochsInScan += chain.header.epoch - before.header.epoch;
         counts.seatChangesInScan += Number(

@@ -64,9 +64,9 @@ function mergeVectors(): Vectors {
     ({ values }) => {
       let merged: Uint8Array | null = null;
       for (const value of values) merged = mergeLaneValue(merged, utf8(value));
-      const [value, result] = [textOfBytes(merged!), scanResultOf(decodeScanValue(merged!))].map(
-        (text) => (utf8(text).length > 200 ? utf8(text).length : text),
-      );
+      const shortened = (text: string) => (utf8(text).length > 200 ? utf8(text).length : text);
+      const value = shortened(textOfBytes(merged!));
+      const result = shortened(scanResultOf(decodeScanValue(merged!)));
       return { value, result };
     },
   );
