@@ -56,7 +56,6 @@ const benchmarks: Readonly<Record<string, () => Promise<Benchmark>>> = {
   scans: async () => (await import('./tables/scans.ts')).scans,
   writersSteady: async () => (await import('./tables/table-soak.ts')).writersSteady,
   pythonClient: async () => (await import('./tables/python-client.ts')).pythonClient,
-  issuance: async () => (await import('./tables/issuance.ts')).issuance,
   mirror: async () => (await import('./tables/mirror.ts')).mirror,
   mirrorSize: async () => (await import('./tables/mirror-size.ts')).mirrorSize,
   mirrorMemory: async () => (await import('./tables/mirror-memory.ts')).mirrorMemory,

@@ -89,18 +89,14 @@ export async function buildExample(name: string): Promise<Uint8Array> {
 }
 
 /** The example table programs. They ship as source because their modules contain a JavaScript engine. */
-const tableExamples: readonly string[] = ['bank', 'ledger2', 'certificates', 'deals'];
+const tableExamples: readonly string[] = ['bank', 'ledger2', 'deals'];
 const builtExamples = new Map<string, Promise<Program>>();
 
-/** The content ids of table examples in earlier releases. Rows are never removed. */
+/** The content ids of table examples in earlier releases. */
 const earlierTableExamples: Readonly<Record<string, readonly string[]>> = {
   bank: [
     'bafyreif5fc6glflcv55h6utylqgha222djdkfpphhohpkfynwsuh2ifydm',
     'bafyreib2ksjyt7usbhk75lusbp4nlsixwebitcztufvog2nf5txkxquziy',
-  ],
-  certificates: [
-    'bafyreiergawkthu7etfla6mbhz762s627tiq36hhyyoosojf3rjfk4eaze',
-    'bafyreib4getcyy6pru5jfx2bhrivkb6l2dwkxgfm2bcjjrpcipovofw7bq',
   ],
   deals: [
     'bafyreih4jshqudude5e42kl74e56ngeto7wnmitf6l2klifsfeiyebznza',

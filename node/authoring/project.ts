@@ -157,7 +157,6 @@ const reads = {
   transact: { table: true },
   step: { table: true },
   ledger2: { table: true },
-  certificates: { table: true },
   web: { table: true },
   bonds: { table: true },
 } as const;
@@ -199,7 +198,6 @@ export async function beginProject(
       transact: ['templates/step', 'templates/transact'],
       step: ['templates/step'],
       ledger2: ['templates/step', 'templates/transact', 'tables/ledger2'],
-      certificates: ['templates/step', 'templates/transact', 'tables/certificates'],
     }[kind];
     for (const layer of layers) await cp(join(programsFolder, layer), draft, { recursive: true });
     const group = language === 'ts' ? 'templates' : 'jobs';

@@ -26,6 +26,7 @@ const requiredFields = (answer: string, fields: string): Change[] =>
     .map((field) => [`field get /v1/${answer}.${field} was false, is true`, `\`${field}\``]);
 
 const changes: readonly Change[] = [
+  ['choice anwansi program new --template certificates is gone', '--template certificates'],
   ['choice anwansi program new --template ledger is gone', '--template ledger'],
   ['choice anwansi sql --sql-version 1 is gone', '--sql-version 1'],
   ['choice anwansi sql --sql-version 2 is gone', '--sql-version 2'],

@@ -200,7 +200,7 @@ test.each(['release-0.6', 'release-0.7', 'release-0.8'])(
   'the name of each example table stands for its build in %s, and for no other example',
   (release) => {
     const { examples } = readAnswers<Pick<Answers, 'examples'>>(fixtureFolder(release), '');
-    for (const name of ['bank', 'certificates', 'deals', 'ledger2']) {
+    for (const name of ['bank', 'deals', 'ledger2']) {
       const builds = earlierBuildsOf({ name, bundled: true });
       expect(builds, name).toContain(examples[name]);
       expect(builds, name).not.toContain(examples.ledger);

@@ -46,10 +46,6 @@ export const programNew = defineCommand({
       'anwansi program new payments --template ledger2',
       'Accounts, transfers and holds, as transactions.',
     ],
-    [
-      'anwansi program new registry --template certificates',
-      'A registry whose users sign with passkeys.',
-    ],
     ['anwansi program new counter --template machine', 'A machine with state, in TypeScript.'],
   ],
   arguments: {
@@ -79,7 +75,7 @@ export const programNew = defineCommand({
     else if (template === 'machine') output.note(`  anwansi machine create ${shown}`);
     else if (recipe.isTable) {
       output.note(`  anwansi program check ${shown}`);
-      const hasRanges = template === 'transact' || template === 'certificates';
+      const hasRanges = template === 'transact';
       output.note(`  anwansi table create ${shown}${hasRanges ? ' --separator /' : ''}`);
     } else {
       output.note(`  anwansi program check ${shown} --input YOUR-DATA`);
