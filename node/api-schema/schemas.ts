@@ -184,13 +184,13 @@ export const epochSeatSchema = z
 /** A seat that votes in this epoch or will vote in a later one. */
 export type EpochSeat = z.infer<typeof epochSeatSchema>;
 
-/** Which seats are ready to start the next epoch with new rules, as far as this node knows. */
+/** Which seats are ready for new rules, as far as this node knows. */
 const readinessSchema = z.object({
   /** The rules version of the last final block. */
   version: z.number().int(),
   /** The highest version that the node's software supports. */
   latest: z.number().int(),
-  /** The first epoch that could use new rules. */
+  /** The first epoch that could use new rules. If it is the current one, they can begin in any block. */
   epoch: z.number().int(),
   /** The number of seats in that epoch. */
   seats: z.number().int(),
@@ -234,7 +234,7 @@ export const epochSchema = z
       .optional(),
     /** The key with which this node signs; null for an observer. */
     own: digestText.nullable(),
-    /** Missing where there are no epochs. */
+    /** A node of 0.8 leaves this out where there are no epochs. */
     rules: readinessSchema.optional(),
     /** Height of the final block that this view is based on. */
     at: z.number().int(),

@@ -11,6 +11,7 @@ import { mark } from '../assert.ts';
 import { instanceFuel } from '../execution/fuel.ts';
 import type { Job } from '../job/job.ts';
 import { openJobCountMax } from '../params.ts';
+import { featuresOf } from '../versions.ts';
 import type { LedgerRules } from './chain.ts';
 import type { Genesis } from './genesis.ts';
 
@@ -58,6 +59,13 @@ export function machinePrice(rules: PricingRules): bigint {
   return pricingOf(rules).leastPrice(rules.genesis.leastFee ?? 0n);
 }
 
+/** Whether a network has no fees, and its genesis has not limited jobs to the holders of tokens. */
+function isFreeNetwork({ genesis, features }: LedgerRules): boolean {
+  if (!features.freeNetworks || genesis.contracts !== 'none') return false;
+  const listsSubmitters = genesis.accounts.some(({ tokens }) => tokens > 0n);
+  return !listsSubmitters || !featuresOf(genesis.version).entryFees;
+}
+
 /**
  * The entry fee, which is not refunded however the job ends; or the code of a refusal.
  * @see spec/protocol/ledger.md L49 to L51
@@ -71,7 +79,7 @@ export function entryOf(
 ): { readonly tokens: bigint } | string {
   if (!rules.features.entryFees) return { tokens: 0n };
   const { maySubmit, entryFee } = pricingOf(rules);
-  if (!maySubmit(tokens)) {
+  if (!maySubmit(tokens) && !isFreeNetwork(rules)) {
     mark('L50');
     return 'JOB_SUBMITTER_UNKNOWN';
   }

@@ -10,16 +10,16 @@ import { epochMax, seatCountMax, signatureBytes } from '../params.ts';
 const signerFields = { seat: uint(seatCountMax - 1), signature: fixedBytes(signatureBytes) };
 const readyShape = struct({ epoch: uint(epochMax), version: uint(255), ...signerFields });
 
-/** Says that a seat, identified by its index in an epoch, is ready to begin that epoch with a version. */
+/** Says that a seat is ready to switch to a version in a term, whose number is in `epoch`. */
 export type Ready = ShapeOf<typeof readyShape>;
 export const readyCodec: Codec<Ready> = /* @__PURE__ */ codec('ready', 96, readyShape);
 
 export const switchShape = struct({
   version: uint(255),
-  /** Exactly {@link readyQuorum} signers, in ascending order of seat. */
+  /** In ascending order of seat. */
   signers: list(struct(signerFields), seatCountMax),
 });
-/** Lets the first block of an epoch change the rules. */
+/** Lets a block change the rules. */
 export type SwitchCertificate = ShapeOf<typeof switchShape>;
 
 export function readyMessage(

@@ -43,6 +43,7 @@ import { type Header, headerHash } from './header.ts';
 import { refusalOf, unlessFault } from './item-fault.ts';
 import { lackOfBlockRoom, withinWeight } from './item-weight.ts';
 import type { EndedJob } from './jobs/end.ts';
+import { voidLegacyJobs } from './legacy/jobs.ts';
 import { indexEarlierTimers } from './machines/timers.ts';
 import { ledgerModules, orderItem } from './modules.ts';
 import { StateCursor } from './state.ts';
@@ -216,6 +217,8 @@ function beginBlock(
   const { header } = parent;
   const parentVersion = versionAt(header, rules.genesis);
   if (rules.version !== parentVersion) migrate(cursor, rules);
+  const leavesRules1 = rules.features.hiddenLanes && !featuresOf(parentVersion).hiddenLanes;
+  const voided = leavesRules1 ? voidLegacyJobs(cursor, seal.height) : [];
   if (rules.features.timeJumps) indexEarlierTimers(cursor, !featuresOf(parentVersion).timeJumps);
   const parentRunningMs = cursor.runningMs(header.timeMs);
   skipTime(cursor, seal.timeMs - header.timeMs, rules);
@@ -245,7 +248,7 @@ function beginBlock(
         ),
       ),
     end: () => {
-      const ended: EndedJob[] = [];
+      const ended: EndedJob[] = [...voided];
       for (const { endJobs, end } of modules) {
         ended.push(...(endJobs?.(cursor, block, rules) ?? []));
         end?.(cursor, block, rules, ended);
@@ -289,8 +292,8 @@ export function draftBlock(
   workMax: number = Number.MAX_SAFE_INTEGER,
 ): Draft {
   const before = inVersion(given, versionAt(parent.header, given.genesis));
-  const switched =
-    offered[0]?.kind === 'switch' ? switchedRules(parent, offered[0], before) : before;
+  const [first] = isOverrun(parent, before) ? [] : offered;
+  const switched = first?.kind === 'switch' ? switchedRules(parent, first, before) : before;
   const rules = typeof switched === 'string' ? before : switched;
   return blamingItems((isCareful) => draftItems(parent, seal, offered, rules, workMax, isCareful));
 }

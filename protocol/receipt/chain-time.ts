@@ -12,8 +12,7 @@ import { featuresOf, versionAt } from '../versions.ts';
 export const readerSlackMs = 5 * 60_000;
 
 /**
- * Whether chain time can have jumped up to this header. Epoch 0 has the rules of the genesis, whatever a
- * header claims.
+ * Whether chain time can have jumped up to this header. In epoch 0, a network can switch only to rules 8.
  * @see spec/protocol/time.md V108
  */
 export function mayFollowJump(
@@ -21,7 +20,8 @@ export function mayFollowJump(
   genesis: Genesis,
 ): boolean {
   mark('V108');
-  return featuresOf(header.epoch === 0 ? genesis.version : versionAt(header, genesis)).timeJumps;
+  const { anyBlockSwitch, timeJumps } = featuresOf(versionAt(header, genesis));
+  return header.epoch > 0 || anyBlockSwitch ? timeJumps : featuresOf(genesis.version).timeJumps;
 }
 
 /**

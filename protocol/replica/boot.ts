@@ -97,7 +97,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
   const state: ReplicaState = {
     rules: { ...setup, fence, ledger, engine, seat: engine.self },
     otherSeats: otherSeats(final, ledger),
-    readiness: readinessAt(final, null),
+    readiness: readinessAt(final, ledger, null),
     readyFor: null,
     unknownRules: null,
     closing: finalCertificate === null ? last : null,

@@ -128,6 +128,7 @@ export function startDuties(
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
       fetchTimeoutMs: Math.min(remainingMs, fetchTimeoutMs.max),
+      ...(featuresOfJob(record).hiddenLanes ? {} : { needsTranscript: true as const }),
       ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
         ? { isRationed: true as const }
         : {}),

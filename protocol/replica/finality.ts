@@ -21,7 +21,7 @@ import { enterEpoch, otherSeats } from './epoch.ts';
 import { checkCommitter, renewAccusations } from './evidence.ts';
 import { removeJob, removeStatement } from './mempool.ts';
 import { forgetOwnStatements } from './own-statements.ts';
-import { readinessAt } from './readiness.ts';
+import { followTerm } from './readiness.ts';
 import type { CertifiedBlock, ReplicaState, TreeEntry } from './state.ts';
 import { pruneTransactions } from './transaction-pool.ts';
 import { dropBlock, dropOrphans, missingBelow, wantChain } from './tree.ts';
@@ -117,7 +117,7 @@ function advance(
   const version = versionAt(last.header, ledger.genesis);
   if (version !== ledger.version)
     state.rules = { ...state.rules, ledger: inVersion(ledger, version) };
-  state.readiness = readinessAt(state.final, state.readiness);
+  followTerm(state);
   state.otherSeats = otherSeats(state.final, state.rules.ledger);
   if (hasJumped) renewAccusations(state);
   prune(state);

@@ -245,7 +245,7 @@ export function proposeDue(state: ReplicaState): TreeEntry | null {
   const seal = { view, proposer: seat, timeMs, beacon, vrfProof: proof };
   const items = withoutEarlyClaims(state, parent, runningMs, offeredItems(state.pool, parent));
   const offered = [
-    ...offeredSwitch(state, leadership),
+    ...offeredSwitch(state, parent, leadership),
     ...offeredCertificates(state, parent),
     ...items,
   ];

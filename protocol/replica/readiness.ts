@@ -3,15 +3,22 @@
  */
 import { mark } from '../assert.ts';
 import type { ItemOf } from '../ledger/block.ts';
-import type { ChainState } from '../ledger/chain.ts';
-import { isUpgrade } from '../ledger/epochs/switch.ts';
+import type { ChainState, LedgerRules } from '../ledger/chain.ts';
+import {
+  fixedTermMs,
+  isRequiredUpgrade,
+  isUpgrade,
+  signerCountOf,
+  termOf,
+} from '../ledger/epochs/switch.ts';
 import { StateCursor } from '../ledger/state.ts';
 import { type Ready, readyCodec, readyMessage, readyQuorum } from '../ledger/switch-certificate.ts';
 import { faultyMax } from '../params.ts';
+import { versionAt } from '../versions.ts';
 import { seatIndex } from './epoch.ts';
 import type { Leadership, Readiness, ReplicaState } from './state.ts';
 
-/** How often per epoch a seat signals readiness: gossip loses messages, and nodes restart. */
+/** How often per term a seat signals readiness: gossip loses messages, and nodes restart. */
 const signalCount = 8;
 /**
  * Maximum milliseconds between signals: a leader that has just started needs all of them, and operators
@@ -22,18 +29,32 @@ const signalMsMax = 15_000;
 /** The quorum of 1,100 seats. Many more signers would not fit in an item. */
 const signerCountMax = readyQuorum(1_100);
 
-/** The readiness for the epoch after that of a final block; null in a network without epochs. */
-export function readinessAt(final: ChainState, before: Readiness | null): Readiness | null {
-  const epoch = final.header.epoch + 1;
-  if (before?.epoch === epoch) return before;
+/**
+ * The term for which we signal and collect readiness, with its seats. A switch that operators have chosen waits for
+ * the next epoch, which gives the remaining ones notice.
+ */
+export function readinessAt(
+  final: ChainState,
+  ledger: LedgerRules,
+  readyFor: number | null,
+): Readiness {
   const cursor = new StateCursor(final.map);
-  const next = cursor.epoch()?.next;
-  return next ? { epoch, seats: cursor.seats(next)!, heard: new Map(), sayAt: 0 } : null;
+  const next = isRequiredUpgrade(ledger.version, readyFor ?? 0) ? null : cursor.epoch()?.next;
+  const term = next
+    ? { epoch: final.header.epoch + 1, seats: cursor.seats(next)! }
+    : { epoch: termOf(final.header, ledger), seats: ledger.seats };
+  return { ...term, heard: new Map(), sayAt: 0 };
+}
+
+/** Forgets all signals when the term changes. */
+export function followTerm(state: ReplicaState): void {
+  const readiness = readinessAt(state.final, state.rules.ledger, state.readyFor);
+  if (readiness.epoch !== state.readiness.epoch) state.readiness = readiness;
 }
 
 /** Keeps the highest version that each seat has signaled. The signature has already been verified. */
 export function receiveReady({ readiness }: ReplicaState, ready: Ready): void {
-  if (readiness?.epoch !== ready.epoch) return;
+  if (readiness.epoch !== ready.epoch) return;
   if (ready.version > (readiness.heard.get(ready.seat)?.version ?? 0))
     readiness.heard.set(ready.seat, ready);
 }
@@ -42,9 +63,10 @@ export function receiveReady({ readiness }: ReplicaState, ready: Ready): void {
 export function signalReady(state: ReplicaState): void {
   const { readiness, readyFor: version, now } = state;
   const { keys, ledger, repeatMs } = state.rules;
-  if (readiness === null || version === null || now < readiness.sayAt) return;
+  if (version === null || now < readiness.sayAt) return;
   const { epoch, seats } = readiness;
-  const pauseMs = Math.min(signalMsMax, Math.floor(ledger.genesis.epochMs! / signalCount));
+  const termMs = ledger.genesis.epochMs || fixedTermMs;
+  const pauseMs = Math.min(signalMsMax, Math.floor(termMs / signalCount));
   readiness.sayAt = now + Math.max(repeatMs, pauseMs);
   const seat = seatIndex(seats, keys);
   if (seat === null || !isUpgrade(ledger.version, version)) return;
@@ -56,22 +78,24 @@ export function signalReady(state: ReplicaState): void {
 }
 
 /**
- * The switch certificate that a leader puts first in its block. After f + 1 views without a block, the
- * epoch begins under the old rules, because some seats have signed for software that they do not run.
+ * The switch certificate that a leader puts first in its block. After f + 1 views without a block, the leader
+ * keeps the old rules, because some seats have signed for software that they do not run.
  * @see spec/protocol/upgrades.md F42
  */
 export function offeredSwitch(
-  { readiness, rules: { ledger }, finalRef }: ReplicaState,
+  { readiness, rules: { ledger } }: ReplicaState,
+  { header }: ChainState,
   { view, parent }: Leadership,
 ): readonly ItemOf<'switch'>[] {
-  const isFirst = readiness?.epoch === ledger.epoch && parent.id === finalRef.id;
-  if (!isFirst || view - parent.view > faultyMax(ledger.seats.length) + 1) return [];
+  const seats = ledger.seats.length;
+  if (readiness.epoch !== termOf(header, ledger) || view - parent.view > faultyMax(seats) + 1)
+    return [];
+  const from = versionAt(header, ledger.genesis);
   const heard = [...readiness.heard.values()].sort((a, b) => a.seat - b.seat);
-  const needed = readyQuorum(ledger.seats.length);
-  if (needed > signerCountMax) return [];
   for (const version of new Set(heard.map((ready) => ready.version))) {
+    const needed = signerCountOf(seats, from, version);
     const signers = heard.filter((ready) => ready.version === version).slice(0, needed);
-    if (signers.length < needed || !isUpgrade(ledger.version, version)) continue;
+    if (signers.length < needed || needed > signerCountMax || !isUpgrade(from, version)) continue;
     mark('F42');
     return [{ kind: 'switch', version, signers }];
   }

@@ -50,7 +50,7 @@ import { insertJob, insertStatement, rebroadcastInTurn, removeJob } from './memp
 import { publishStatement, repeatStatements } from './own-statements.ts';
 import { announcePresence, isCollectorSize, receivePresence } from './presence.ts';
 import { announce, isBusy, proposalDueAt, proposeDue } from './propose.ts';
-import { receiveReady, signalReady } from './readiness.ts';
+import { followTerm, receiveReady, signalReady } from './readiness.ts';
 import type { ReplicaState, Wanted } from './state.ts';
 import { gossipOverdueStatements } from './statement-routing.ts';
 import { readAnswer } from './sync.ts';
@@ -106,7 +106,7 @@ function rebase(state: ReplicaState, now: number): void {
   state.repeatAt = Math.min(state.repeatAt, now + repeatMs);
   state.viewSaidAt = Math.min(state.viewSaidAt, now);
   state.repeats = new WeakMap();
-  if (state.readiness !== null) state.readiness.sayAt = now;
+  state.readiness.sayAt = now;
   rescheduleAll(state, now);
 }
 
@@ -134,7 +134,8 @@ function take(state: ReplicaState, input: Input): void {
       return;
     case 'ready':
       state.readyFor = input.version;
-      if (state.readiness !== null) state.readiness.sayAt = 0;
+      followTerm(state);
+      state.readiness.sayAt = 0;
       return;
     case 'connection':
       noteConnection(state, input);

@@ -124,8 +124,9 @@ export type LaneExecution = {
   dutyCount: number;
 };
 
-/** Which seats of an epoch that has no final block yet are ready for other rules. */
+/** Which seats are ready for other rules, in the first term in which the network could switch. */
 export type Readiness = {
+  /** The number of the term. */
   readonly epoch: number;
   readonly seats: readonly Seat[];
   readonly heard: Map<number, Ready>;
@@ -164,7 +165,7 @@ export type ReplicaState = {
   /** Seat sets other than this epoch's, some of which have open lanes. */
   otherSeats: readonly (readonly Seat[])[];
   /** Null in a network without epochs. */
-  readiness: Readiness | null;
+  readiness: Readiness;
   /** The version of the rules that our operator is ready for. */
   readyFor: number | null;
   /** An unknown rules version found in a final block. We cannot follow the chain past that block. */

@@ -111,8 +111,8 @@ function decodeGossip(topic: Topic, bytes: Uint8Array): GossipMessage | null {
  */
 export type GossipRules = LedgerRules & {
   readonly otherSeats?: readonly (readonly Seat[])[];
-  /** The epoch after that of the last final block. */
-  readonly readiness?: Pick<Readiness, 'epoch' | 'seats'> | null;
+  /** The term for which seats signal that they are ready. */
+  readonly readiness?: Pick<Readiness, 'epoch' | 'seats'>;
 };
 
 /**
@@ -129,15 +129,18 @@ export function judgeGossip(topic: Topic, bytes: Uint8Array, rules: GossipRules)
 }
 
 /**
- * Ignores, instead of rejecting, a message that later rules allow: the sender may know of a switch. @see
- * spec/protocol/upgrades.md F44
+ * Ignores, instead of rejecting, a message that later or earlier rules allow. Its sender may have seen a switch
+ * before us, or may not have seen it yet.
+ * @see spec/protocol/upgrades.md F44
  */
 function judgeLeniently(topic: Topic, bytes: Uint8Array, rules: GossipRules): Verdict {
   const verdict = judgeMessage(topic, bytes, rules);
-  const latest = latestRules();
-  if (verdict.verdict !== 'reject' || !hasEpochs(rules) || !isUpgrade(rules.version, latest))
-    return verdict;
-  if (judgeMessage(topic, bytes, inVersion(rules, latest)).verdict === 'reject') return verdict;
+  if (verdict.verdict !== 'reject') return verdict;
+  const isAllowedBy = (version: number): boolean =>
+    judgeMessage(topic, bytes, inVersion(rules, version)).verdict !== 'reject';
+  const first = rules.genesis.version;
+  const isEarly = isUpgrade(rules.version, latestRules()) && isAllowedBy(latestRules());
+  if (!isEarly && (first === rules.version || !isAllowedBy(first))) return verdict;
   mark('F44');
   return ignore(verdict.code);
 }

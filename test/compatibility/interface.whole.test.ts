@@ -30,6 +30,7 @@ const changes: readonly Change[] = [
   ['choice anwansi program new --template ledger is gone', '--template ledger'],
   ['choice anwansi sql --sql-version 1 is gone', '--sql-version 1'],
   ['choice anwansi sql --sql-version 2 is gone', '--sql-version 2'],
+  ['code NETWORK_RULES_FIXED is gone', 'NETWORK_RULES_FIXED'],
   ['code SIMULATION_TABLE_FORMAT is gone', 'SIMULATION_TABLE_FORMAT'],
   ['route get /v1/outputs 429 is gone', 'GET /v1/outputs'],
   ...removedFlags('program new', '--table --for-table --for-table-step --machine'),

@@ -95,7 +95,7 @@ export function switchWorld(
     signFalsely: (seat, version) => {
       for (const { seat: to, state } of world.nodes) {
         if (state === null) continue;
-        const word = { epoch: state.readiness!.epoch, version };
+        const word = { epoch: state.readiness.epoch, version };
         const signature = keys(seat).sign(readyMessage(world.network.rules.network, word));
         world.inject(to, 'rules', readyCodec.encode({ ...word, seat, signature }), false);
       }

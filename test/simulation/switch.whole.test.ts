@@ -202,7 +202,7 @@ test('a readiness signal is accepted only for the next epoch and with its seatâ€
   expect(judgeGossip('rules', new Uint8Array(3), rules).verdict).toBe('reject');
 });
 
-test('gossip that only later rules allow is ignored where they can come, and rejected elsewhere', () => {
+test('gossip that only later rules allow is ignored by a node that knows them, and rejected by others', () => {
   const { world, top } = switchWorld({}, {});
   const rules = judgeRules(world.nodes[0]!.state!);
   const verdict = (version: number, given = rules) =>
@@ -212,6 +212,6 @@ test('gossip that only later rules allow is ignored where they can come, and rej
       given,
     ).verdict;
   expect([1, 2, 3].map((version) => verdict(version))).toEqual(['accept', 'ignore', 'reject']);
-  expect(verdict(2, { ...rules, genesis: { ...rules.genesis, epochMs: 0 } })).toBe('reject');
+  expect(verdict(2, { ...rules, genesis: { ...rules.genesis, epochMs: 0 } })).toBe('ignore');
   expect(asRelease('earlier', () => verdict(2))).toBe('reject');
 });

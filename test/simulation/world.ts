@@ -466,21 +466,23 @@ export class World {
     }
   }
 
-  // Gossip validation is pure, so one verdict serves all listeners that are in the same epoch.
+  // Gossip validation is pure, so one verdict serves all listeners that have the same epoch, rules and term.
   readonly #verdicts = new WeakMap<Uint8Array, Map<string, boolean>>();
 
   #admits(state: ReplicaState, topic: Topic, bytes: Uint8Array, from: SimNode): boolean {
-    const place = `${state.rules.ledger.epoch}/${state.final.header.epoch}`;
+    const { epoch, version } = state.rules.ledger;
+    const place = `${epoch}/${state.final.header.epoch}/${version}/${state.readiness.epoch}`;
     const verdicts = this.#verdicts.get(bytes) ?? new Map<string, boolean>();
     const known = verdicts.get(place);
     if (known !== undefined) return known;
     const judgment = this.#machine.judgeGossip(topic, bytes, judgeRules(state));
-    const mayIgnore = hasEpochs(this.network.rules);
+    const maySwitch = () =>
+      topic === 'rules' || this.nodes.some((node) => node.state?.readyFor != null);
     if (
       from.role === null &&
       this.routing.faults.get(from.seat) !== 'lying' &&
       judgment.verdict !== 'accept' &&
-      (judgment.verdict === 'reject' || !mayIgnore)
+      (judgment.verdict === 'reject' || !(hasEpochs(this.network.rules) || maySwitch()))
     )
       this.checker.refused(from.seat, judgment.code);
     this.#verdicts.set(bytes, verdicts.set(place, judgment.verdict === 'accept'));

@@ -60,7 +60,9 @@ export const nodeRules = defineCommand({
         `the node does not answer at ${client.url}; the setting takes effect when it starts`,
       );
     if (requested === null)
-      output.note('what this seat has signed already still counts for the next epoch');
+      output.note(
+        'what this seat has signed already still counts for the next epoch, or without epochs for up to an hour',
+      );
     const kept = [`this node ${ownText(requested)}`];
     output.result(
       { ...(seen === null ? {} : rulesData(seen)), own: requested },
@@ -139,9 +141,8 @@ function ownText(version: number | null): string {
 }
 
 function rulesLines({ version, epoch }: SeenRules): readonly string[] {
-  const { rules, ends, own, seats } = epoch;
+  const { number, rules, ends, own, seats } = epoch;
   const first = `rules     ${version}`;
-  if (ends === null) return [`${first}, for good: this network has no epochs`];
   if (rules === undefined)
     return [`${first}; this node runs a release that cannot change them: upgrade and restart it`];
   const texts = readinessTexts(epoch);
@@ -149,11 +150,15 @@ function rulesLines({ version, epoch }: SeenRules): readonly string[] {
   const isSeated = seats.some(({ key }) => key === own);
   const requested = rules.own !== null && rules.own > version ? rules.own : null;
   const lacks = rules.ready.some((one) => one.version > rules.latest);
+  const when =
+    rules.epoch === number
+      ? 'as soon as enough seats are ready'
+      : turnText({ epoch: rules.epoch, time: ends });
   return [
     `${first}; the node supports 1 to ${rules.latest}`,
     ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
     `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
-    `next      the rules can change ${turnText({ epoch: rules.epoch, time: ends })}`,
+    `next      the rules can change ${when}`,
     ...(lacks
       ? [
           'warning   this node stops if the network adopts a version that it does not support: upgrade it',

@@ -41,6 +41,7 @@ export function epochOf(node: AnwansiNode): EpochView {
     lengthMs: epochMs,
     leastBond: String(leastBond),
     own: own === null ? null : hex(own),
+    rules: readinessOf(node),
     at: header.height,
   };
   if (epoch === null) {
@@ -66,7 +67,6 @@ export function epochOf(node: AnwansiNode): EpochView {
     ends,
     stake,
     seats,
-    rules: readinessOf(node),
     ...(requiresAdmission(cursor, rules.genesis) && { admissions: admissionsOf(cursor) }),
     ...(features.motions && { motions: motionsOf(cursor, { timeMs: header.timeMs, features }) }),
     ...common,

@@ -1,15 +1,15 @@
 /** Which seats are ready for new rules, as the API shows it. */
 import { hex } from '../../../protocol/bytes.ts';
-import { readyQuorum } from '../../../protocol/ledger/switch-certificate.ts';
+import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import { signerCountOf } from '../../../protocol/ledger/epochs/switch.ts';
 import { latestRules } from '../../../protocol/versions.ts';
 import type { ReadinessView } from '../../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';
 
-/** Undefined for a network without epochs, whose rules never change. */
-export function readinessOf(node: AnwansiNode): ReadinessView | undefined {
+export function readinessOf(node: AnwansiNode): ReadinessView {
   const { readiness, readyFor: own } = node.state();
-  if (readiness === null) return undefined;
-  const { epoch, seats, heard } = readiness;
+  const { seats, heard } = readiness;
+  const epoch = hasEpochs(node.rules) ? readiness.epoch : 0;
   const { version } = node.rules;
   const announcements = [...heard.values()]
     .filter((one) => one.version > version)
@@ -20,15 +20,15 @@ export function readinessOf(node: AnwansiNode): ReadinessView | undefined {
       keys: all.map(({ seat }) => hex(seats[seat]!.publicKey)),
     }))
     .sort((a, b) => b.keys.length - a.keys.length || a.version - b.version);
-  const needed = readyQuorum(seats.length);
+  const needed = signerCountOf(seats.length, version, own ?? version);
   return { version, latest: latestRules(), epoch, seats: seats.length, needed, own, ready };
 }
 
 /** Describes how many seats are ready for rules that this software lacks; null if there are none. */
 export function rulesAheadText(node: AnwansiNode): string | null {
   const view = readinessOf(node);
-  const ahead = view?.ready.find(({ version }) => version > view.latest);
-  if (view === undefined || ahead === undefined) return null;
+  const ahead = view.ready.find(({ version }) => version > view.latest);
+  if (ahead === undefined) return null;
   const { version, keys } = ahead;
   const count = `${keys.length} of ${view.seats} seats ${keys.length === 1 ? 'is' : 'are'}`;
   return `${count} ready for rules ${version}, which this software lacks; ${view.needed} change the rules`;

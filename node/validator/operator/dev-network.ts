@@ -351,7 +351,7 @@ function checkedOrigins(given: readonly string[]): readonly string[] {
 
 /**
  * Marks all seats as ready for the latest released rules, unless the network started with them.
- * @throws OperatorError `NETWORK_RULES_FIXED`, `NETWORK_RULES_UNSUPPORTED`
+ * @throws OperatorError `NETWORK_RULES_UNSUPPORTED`
  */
 export async function upgradeDevNetwork({ genesis, seats }: DevLayout): Promise<void> {
   if (!hasReleasedSuccessor(genesis.version)) return;

@@ -34,8 +34,6 @@ const messages = {
     `this computer has restarted without stopping the node, so macOS may have lost its latest votes; run \`anwansi node restore\`, or if the power did not fail, delete ${detail.file}`,
   SEAT_OFFER_UNUSABLE: (detail: { file: string; reason: string }) =>
     `${detail.file} is not a usable offer: ${detail.reason}`,
-  NETWORK_RULES_FIXED: (detail: { version: number }) =>
-    `this network has no epochs, so it keeps its rules of version ${detail.version}`,
   NETWORK_RULES_UNSUPPORTED: (detail: {
     from: number;
     to: number;

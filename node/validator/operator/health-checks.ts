@@ -134,7 +134,7 @@ function warningFindings({ node }: FindingDeps): readonly Finding[] {
 /** Which seats are ready for new rules, and whether this node is; empty if none is. */
 function rulesFinding({ node }: FindingDeps): readonly Finding[] {
   const view = readinessOf(node);
-  if (view === undefined || view.ready.length === 0) return [];
+  if (view.ready.length === 0) return [];
   const name = 'rules';
   const warning = rulesWarning(node);
   if (warning !== null)

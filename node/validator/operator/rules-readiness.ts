@@ -5,10 +5,15 @@
  * only the node's owner make the declaration.
  */
 import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
-import { isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
+import { isRequiredUpgrade, isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
 import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
-import { isReleasedVersion, rulesVersions } from '../../../protocol/versions.ts';
+import {
+  defaultRules,
+  featuresOf,
+  isReleasedVersion,
+  rulesVersions,
+} from '../../../protocol/versions.ts';
 import { readBounded, removeWhole, writeWhole } from '../../base/files.ts';
 import type { OperatorPaths } from '../../base/paths.ts';
 import { savedText } from '../../base/saved-text.ts';
@@ -24,11 +29,11 @@ const fileBytesMax = 64;
 /** @throws OperatorError unless this software can upgrade the network of this genesis to version `to` */
 export function checkUpgrade(genesis: Genesis, to: number): void {
   const { version: from } = genesis;
-  if (!hasEpochs({ genesis }))
-    throw new OperatorError({ code: 'NETWORK_RULES_FIXED', version: from });
-  // Rules that may still change are only for development networks.
   const isPossible = (version: number): boolean =>
-    isUpgrade(from, version) && (isReleasedVersion(version) || isDevGenesis(genesis));
+    isUpgrade(from, version) &&
+    (hasEpochs({ genesis }) || featuresOf(version).anyBlockSwitch) &&
+    // Rules that may still change are only for development networks.
+    (isReleasedVersion(version) || isDevGenesis(genesis));
   if (isPossible(to)) return;
   const possible = rulesVersions.filter(isPossible);
   throw new OperatorError({ code: 'NETWORK_RULES_UNSUPPORTED', from, to, possible });
@@ -53,9 +58,14 @@ export async function readReady({ ready: file }: OperatorPaths): Promise<number 
 /**
  * Polls the file, passes its version to the node, and logs changes of the rules. Returns a function
  * that stops polling.
+ * @param released - A network that is required to upgrade to these rules is ready, whatever the file says.
  */
-export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Log): () => void {
-  if (!hasEpochs(node.rules)) return () => undefined;
+export function followReadiness(
+  node: AnwansiNode,
+  paths: OperatorPaths,
+  log: Log,
+  released: number = defaultRules,
+): () => void {
   const module = 'rules';
   let reported: number | null = null;
   let version: number = node.rules.version;
@@ -76,7 +86,7 @@ export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Lo
     }
   };
   const poll = async (): Promise<void> => {
-    const ready = await read();
+    const ready = isRequiredUpgrade(node.rules.version, released) ? released : await read();
     if (isStopped) return;
     if (node.rules.version !== version)
       log.info({ module, version: node.rules.version }, 'the network has changed its rules');
@@ -88,7 +98,7 @@ export function followReadiness(node: AnwansiNode, paths: OperatorPaths, log: Lo
     }
     reported = ready;
     const ahead = rulesWarning(node);
-    // Readiness messages are forgotten with each epoch, so warn again only when the count changes.
+    // Readiness messages are forgotten with each term, so warn again only when the count changes.
     if (ahead !== null && ahead.meaning !== warning) {
       warning = ahead.meaning;
       log.warn({ module, code: ahead.code, remedy: ahead.remedy }, ahead.meaning);

@@ -320,6 +320,7 @@ async function restoreStored(deps: NodeDeps, final: ChainState): Promise<readonl
   await deps.journals.remove((job) => !deps.openJobs.has(job));
   await deps.outputs.prune();
   if (hasMachines(deps, final)) await deps.machines.restore(store, final);
+  await deps.jumps.restore(final);
   deps.tables.restore(final);
   await deps.dissent.restore(store, final);
   await deps.adminLog.restore(final.header.height);
@@ -355,6 +356,7 @@ function followFinal(
     const lost = effect.ended.filter(({ record }) => record.state !== 'settled');
     track(deps.outputs.prune(lost.map(({ id }) => hex(id))));
   }
+  track(deps.jumps.follow(final));
   deps.tables.follow({ chain: final, rules: ledger });
   if (hasMachines(deps, final)) {
     deps.machines.follow(final);

@@ -29,6 +29,7 @@ import { type KeptOutputs, openKeptOutputs } from '../storage/blobs/kept-outputs
 import { type JobPins, jobPins } from '../storage/blobs/retention.ts';
 import { type AdminLog, createAdminLog } from '../storage/chain/admin-log.ts';
 import { readHeaderHash } from '../storage/chain/history.ts';
+import { JumpLog } from '../storage/chain/jump-log.ts';
 import { type LaneJournals, openJournals } from '../storage/lane-journal.ts';
 import { openLevelStore } from '../storage/level.ts';
 import { type BatchGate, createBatchGate } from '../tables/batch-gate.ts';
@@ -179,6 +180,7 @@ export type NodeDeps = {
   readonly transitionCosts: TransitionCosts;
   readonly programs: KeptPrograms;
   readonly tables: TableKeeping;
+  readonly jumps: JumpLog;
   readonly batches: BatchGate;
   readonly places: JobPlaces;
   /** Protects the inputs of jobs that were submitted here from eviction. */
@@ -238,7 +240,9 @@ export async function openDeps(options: NodeOptions): Promise<NodeDeps> {
   });
   const failed = (reason: unknown): void =>
     tell({ listeners, options }, { kind: 'failed', reason, fatal: false });
+  const jumps = new JumpLog(store);
   const tables = await openTables({
+    skippedWithin: jumps.skippedWithin,
     directory: join(directory, 'tables'),
     retiredBytesMax: quotaBytes * retiredShare,
     journal: {
@@ -276,6 +280,7 @@ export async function openDeps(options: NodeOptions): Promise<NodeDeps> {
     origin,
     outputs,
     tables,
+    jumps,
     jobData: createJobData(store, blobs),
     openJobs: new Set(),
     history: nodeHistory({ store, adminLog, rules, network }, options),
@@ -344,7 +349,7 @@ export function laneDeps(deps: NodeDeps, duty: Duty): LaneDeps {
       tell(deps, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
     keep: (cid) => keepResult(deps, hex(duty.job), cid),
     outputs: deps.outputs,
-    ...(deps.rules.features.hiddenLanes ? {} : { startTranscript: transcriptWriter }),
+    ...(duty.needsTranscript && { startTranscript: transcriptWriter }),
     tables: deps.tables.lane,
     lie: options.fault === 'wrong-result',
     refused: options.unchecked

@@ -33,6 +33,7 @@ import type { Network } from '../../base/interfaces.ts';
 import { peerKeys, seatProof } from '../network/peers/seat-peers.ts';
 import type { Driver } from '../runtime/driver.ts';
 import type { KeptPrograms } from '../runtime/machines/programs.ts';
+import type { SkippedWithin } from '../storage/chain/jump-log.ts';
 import { holderAsker } from './ask-holders.ts';
 import { createTableIndex } from './catalog.ts';
 import { conversionFollower } from './conversion.ts';
@@ -51,7 +52,7 @@ import { pageSupply } from './legacy/page-supply.ts';
 import { type PageMaintenance, startMaintenance } from './maintenance.ts';
 import type { NodeTables, WantedTrie } from './node-tables.ts';
 import { pageFetcher } from './page-store/fetch.ts';
-import { openPageStore } from './page-store/page-store.ts';
+import { openPageStore, retiredMs } from './page-store/page-store.ts';
 import { answerTableRequest } from './page-store/requests.ts';
 import { seatRequests } from './seat-requests.ts';
 import { emptyBlobCid, readTimeoutMs, type TableSupplyDeps, tableSupply } from './supply.ts';
@@ -83,6 +84,7 @@ export type TableKeeping = {
 export type TableKeepingDeps = Pick<TableSupplyDeps, 'blobs' | 'fetchBlob'> & {
   readonly directory: string;
   readonly retiredBytesMax: number;
+  readonly skippedWithin: SkippedWithin;
   readonly journal: Pick<TableJournalOptions, 'directory' | 'bytesMax' | 'batchMs' | 'isArchive'>;
   /** Called with the directory of the pages or of the journal, if damaged files in it were discarded. */
   readonly noteFolder: (directory: string) => void;
@@ -124,6 +126,7 @@ async function openStores(deps: TableKeepingDeps, late: LateDeps) {
   });
   const journal = await openTableJournal({
     ...deps.journal,
+    skippedWithin: deps.skippedWithin,
     blobs: deps.blobs,
     failed: deps.failed,
     damaged: (table) => {
@@ -292,7 +295,7 @@ function chainFollower(
       if (!sameBytes(next.rules.seatSet, before.rules.seatSet))
         for (const { address } of index.list()) holder.look(address);
       holder.tick();
-      pageStore.expire(next.chain.header.timeMs).catch(deps.failed);
+      pageStore.expire(next.chain.header.timeMs - deps.skippedWithin(retiredMs)).catch(deps.failed);
     },
   };
 }

@@ -48,8 +48,8 @@ export function rulesOnParent(
   number: number,
   given: LedgerRules,
 ): LedgerRules | null {
-  if (!hasEpochs(given)) return number === given.epoch ? given : null;
   const rules = inVersion(given, versionAt(parent.header, given.genesis));
+  if (!hasEpochs(given)) return number === given.epoch ? rules : null;
   const cursor = new StateCursor(parent.map);
   const epoch = cursor.epoch()!;
   if (number === epoch.number) {

@@ -42,7 +42,7 @@ import {
   type JobRecord,
 } from '../job-record.ts';
 import { permutation, planJob, waveDrawId } from '../jobs/draw.ts';
-import { type EndedJob, endJob, jobEnd, type LaneEnd } from '../jobs/end.ts';
+import { type EndedJob, endJob, jobEnd, type LaneEnd, removeLanes } from '../jobs/end.ts';
 import type { OrderStatement } from '../jobs/order.ts';
 import { type StateCursor, type StatePlace, stateKeys } from '../state.ts';
 
@@ -243,4 +243,24 @@ export function closeLegacyLane(lane: LegacyLane): ClosedLane {
   mark('L39');
   const claim = lane.accepted === null ? null : lane.claims[lane.accepted]!;
   return { outcome: lane.outcome, claim, ...closedParts(lane) };
+}
+
+/**
+ * Ends the open jobs in the block that leaves rules 1, because later rules cannot read their lanes.
+ * @see spec/protocol/upgrades.md F48
+ */
+export function voidLegacyJobs(cursor: StateCursor, ended: number): readonly EndedJob[] {
+  mark('F48');
+  const voided = cursor.open().map((id): EndedJob => {
+    const before = cursor.job(id)!;
+    removeLanes(cursor, id, before);
+    cursor.setTokens(before.submitter, cursor.tokens(before.submitter) + before.escrow);
+    const end = { state: 'voided', reason: 'JOB_RULES_CHANGED', escrow: 0n, ended } as const;
+    const record = { ...before, ...end };
+    cursor.setJob(id, record);
+    return { id, record, lanes: [], hidden: [], payments: [] };
+  });
+  cursor.setOpen([]);
+  cursor.setOrdered([]);
+  return voided;
 }

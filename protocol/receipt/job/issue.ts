@@ -8,7 +8,7 @@ import type { SignedJob } from '../../job/job.ts';
 import { jobsIn, statementsIn } from '../../ledger/block.ts';
 import { type Genesis, genesisCodec } from '../../ledger/genesis.ts';
 import { type Header, headerHash } from '../../ledger/header.ts';
-import { type JobRecord, recordCodec } from '../../ledger/job-record.ts';
+import { featuresOfJob, type JobRecord, recordCodec } from '../../ledger/job-record.ts';
 import type { ProvedEnd } from '../../ledger/jobs/end.ts';
 import { stateKeys } from '../../ledger/state.ts';
 import { blobCid } from '../../merkle/blob.ts';
@@ -16,7 +16,7 @@ import { listRoot } from '../../merkle/list.ts';
 import { mapGet, mapRoot, type StateMap } from '../../merkle/map.ts';
 import { proveKey } from '../../merkle/proof.ts';
 import { receiptValueBytesMax } from '../../params.ts';
-import { featuresOf, versionAt } from '../../versions.ts';
+import { versionAt } from '../../versions.ts';
 import { ReceiptError } from '../error.ts';
 import type { RecordEvidence } from '../finality.ts';
 import type { Handover } from '../handover.ts';
@@ -43,7 +43,7 @@ export type ReceiptPieces = {
   readonly certificate: Certificate;
   readonly map: StateMap;
   /**
-   * In networks of version 2: the record of the job, proved under the state root of the block that
+   * For a job of rules 2 or later: its record, proved under the state root of the block that
    * ended it. It may have left the state since.
    */
   readonly ended?: ProvedEnd;
@@ -113,16 +113,13 @@ export function issueLaneProof(
 type ProvedJob = { readonly record: JobRecord; readonly ended: number; readonly end: ProvedEnd };
 
 function provedJob(pieces: ChainPieces): ProvedJob {
-  const { genesis, final, certificate, map } = pieces;
+  const { final, certificate, map, ended: own } = pieces;
   assert(sameBytes(mapRoot(map), final.stateRoot), 'the state is that of the final header');
   assert(
     certificate.kind === 'final' && sameBytes(certificate.block, headerHash(final)),
     'the certificate is of Final votes for the final header',
   );
   const key = stateKeys.job(pieces.jobId);
-  const own = featuresOf(genesis.version).retiredRecords
-    ? (pieces.ended ?? missing('the record of the job'))
-    : null;
   const bytes =
     own?.record ?? mapGet(map, key) ?? missing('the record of the job in the final state');
   const record = recordCodec.decode(bytes);
@@ -131,6 +128,7 @@ function provedJob(pieces: ChainPieces): ProvedJob {
     mark('V10');
     throw new ReceiptError({ code: 'RECEIPT_JOB_UNFINISHED', state });
   }
+  if (own === undefined && featuresOfJob(record).retiredRecords) missing('the record of the job');
   assert(ended <= final.height, 'what is recorded in a state has happened by then');
   return { record, ended, end: { record: bytes, proof: own?.proof ?? proveKey(map, key) } };
 }

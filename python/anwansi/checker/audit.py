@@ -216,9 +216,8 @@ class Receipt(Proof):
         c, final = self.carried, self.carried.final
         self.job_id = tagged('job', encode(c.job.job.wire))
         root = final.stateRoot
-        if self.genesis.version >= 2:  # V70
-            ended = types['job record'].read(c.record).ended
-            below = [one.header for one in c.headers if one.header.height == ended]
+        if self.version >= 2 and hasattr(told := types['job record'].read(c.record), 'tier'):  # V70
+            below = [one.header for one in c.headers if one.header.height == told.ended]
             root = below[0].stateRoot if below else root
         need(in_map(root, b'job/' + self.job_id, c.record, c.recordProof),
              'V18: the state has no such record')
@@ -243,7 +242,7 @@ class Receipt(Proof):
             for number, wave in enumerate(lane.waves):
                 if number > 0:
                     heights |= {wave.base - 1, wave.base, wave.base + 1}
-                if wave.commitClose is not None and self.genesis.version == 1:
+                if wave.commitClose is not None and not hasattr(self.told, 'tier'):
                     heights |= {wave.commitClose} if wave is not lane.waves[-1] else set()
                     heights |= {wave.commitClose + 1} if number > 0 else set()
         return sorted(heights - {0})

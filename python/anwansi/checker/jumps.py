@@ -61,7 +61,8 @@ def scan(keys: list[bytes], start: bytes) -> tuple[list[int], bytes | None]:
 def is_reachable(header: SimpleNamespace, genesis: SimpleNamespace) -> bool:
     """V79, V108"""
     age_ms: int = header.timeMs - genesis.timeMs
-    rules: int = getattr(header, 'version', genesis.version) if header.epoch else genesis.version
+    named: int = getattr(header, 'version', genesis.version)
+    rules = named if header.epoch or named >= 8 else genesis.version
     return ((rules >= 6 or age_ms <= header.height * genesis.parameters.stepMaxMs)
             and header.epoch <= header.height
             and header.epoch * getattr(genesis, 'epochMs', 0) <= age_ms)

@@ -61,7 +61,7 @@ test('dev --upgrade switches to the latest released rules, and node rules handle
   expect(await rules('--ready four')).toBe('USAGE');
   expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
   writeFileSync(join(seat, 'genesis.cbor'), genesisCodec.encode({ ...genesis, epochMs: 0 }));
-  expect(await rules('--ready 4')).toBe('NETWORK_RULES_FIXED');
+  expect(await rules('--ready 4')).toBe('NETWORK_RULES_UNSUPPORTED');
   rmSync(join(seat, 'genesis.cbor'));
   expect(await rules('--ready 4')).toBe('GENESIS_NOT_FOUND');
 });

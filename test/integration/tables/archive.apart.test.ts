@@ -17,6 +17,7 @@ import { audited } from '../../../node/client/tables/read/read.ts';
 import { openSession, tableAccountOf } from '../../../node/client/tables/tables.ts';
 import { startApi } from '../../../node/validator/api/server.ts';
 import type { AnwansiNode, NodeOptions } from '../../../node/validator/runtime/node.ts';
+import { JumpLog } from '../../../node/validator/storage/chain/jump-log.ts';
 import type { TableJournal } from '../../../node/validator/tables/journal/journal.ts';
 import {
   isJournalRequest,
@@ -223,6 +224,8 @@ test('a stopped archive fills its journal after 90 days, and believes no peer', 
 
   await stop(...validators);
   past.mockRestore();
+  // The outage stands for 90 days in which the network ran, so it counts toward the life of journals.
+  vi.spyOn(JumpLog.prototype, 'follow').mockResolvedValue();
   for (const seat of [...validators, second])
     rmSync(join(directoryOf(seat), 'blobs'), { recursive: true });
   await start(validators, asArchive);

@@ -1,7 +1,15 @@
 /** Switches the rules of a ledger, and simulates releases that support other versions. */
-import type { ItemOf } from '../../../protocol/ledger/block.ts';
+import {
+  type BlockItem,
+  blockItemCodec,
+  type ItemOf,
+  itemsRoot,
+} from '../../../protocol/ledger/block.ts';
 import { isClosed } from '../../../protocol/ledger/epochs/epoch-change.ts';
-import { readyMessage, readyQuorum } from '../../../protocol/ledger/switch-certificate.ts';
+import { signerCountOf, termOf } from '../../../protocol/ledger/epochs/switch.ts';
+import type { Header } from '../../../protocol/ledger/header.ts';
+import { readyMessage } from '../../../protocol/ledger/switch-certificate.ts';
+import { applyBlock, draftBlock } from '../../../protocol/ledger/transition.ts';
 import { rulesVersions } from '../../../protocol/versions.ts';
 import { changingGenesis } from './changing-world.ts';
 import { devWorld, type LedgerWorld } from './world.ts';
@@ -11,6 +19,7 @@ import { devWorld, type LedgerWorld } from './world.ts';
  */
 export const releases = {
   earlier: [1, 2, 3],
+  last: [1, 2, 3, 4, 5, 6, 7],
   this: [1, 2, 3, 4, 5, 6, 7, 8],
   later: [1, 2, 3, 4, 5, 6, 7, 9, 8],
 } as const;
@@ -37,8 +46,9 @@ type SwitchSetup = { version?: number; epoch?: number; seats?: readonly number[]
 /** The switch certificate for the next block. By default it is valid. */
 export function switchItem(world: LedgerWorld, options: SwitchSetup = {}): ItemOf<'switch'> {
   const rules = world.nextRules();
-  const first = Array.from({ length: readyQuorum(rules.seats.length) }, (_, seat) => seat);
-  const { version = 4, epoch = rules.epoch, seats = first } = options;
+  const { version = 4, epoch = termOf(world.tip.header, rules) } = options;
+  const length = signerCountOf(rules.seats.length, rules.version, version);
+  const { seats = Array.from({ length }, (_, seat) => seat) } = options;
   const message = readyMessage(rules.network, { epoch, version });
   const signers = seats.map((seat) => ({
     seat,
@@ -68,4 +78,26 @@ export function finishJob(world: LedgerWorld, id: Uint8Array): void {
     if (block >= 100) throw new Error('the job does not end');
     world.block(world.due().map((signed) => ({ kind: 'statement', signed })));
   }
+}
+
+type Forgery = { items?: readonly BlockItem[]; version?: number | null };
+
+/** The verdict on the next block, drafted from `offered`, with its items or version replaced. */
+export function verdictOn(
+  world: LedgerWorld,
+  offered: readonly BlockItem[],
+  forged: Forgery = {},
+): string {
+  const { tip } = world;
+  const rules = world.nextRules();
+  const draft = draftBlock(tip, world.seal(rules, tip.header.view + 1), offered, rules);
+  const items = forged.items?.map((item) => blockItemCodec.encode(item)) ?? draft.items;
+  const { version: drafted = null, ...rest } = draft.header;
+  const { version = drafted } = forged;
+  const header: Header = {
+    ...{ ...rest, itemsRoot: itemsRoot(items) },
+    ...(version === null ? {} : { version }),
+  };
+  const applied = applyBlock(tip, header, items, rules);
+  return applied.ok ? `version ${applied.chain.header.version ?? 'of the genesis'}` : applied.code;
 }

@@ -143,10 +143,10 @@ export function useFixture<Answers>(name: string, ...excluded: string[]) {
    * Sets the clock to shortly after the last write to a folder. With the real clock, ids and approvals would
    * expire, and chain time would take longer to catch up every day. Only for `*.apart.test.ts`.
    */
-  function setClockAfter(stored: string): void {
+  function setClockAfter(stored: string, afterMs = outageMs): void {
     const entries = globSync(path(stored, '**')).map((file) => statSync(file));
     const stoppedMs = Math.max(...entries.map((one) => (one.isFile() ? one.mtimeMs : 0)));
-    const aheadMs = Math.round(stoppedMs) + outageMs - Date.now();
+    const aheadMs = Math.round(stoppedMs) + afterMs - Date.now();
     const RealDate = Date;
     const now = (): number => RealDate.now() + aheadMs;
     const shifted = new Proxy(RealDate, {

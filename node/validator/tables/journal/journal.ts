@@ -16,6 +16,7 @@
  * So a read that fails returns null, and a damaged database is discarded. An archive may have the only copy, so
  * it keeps every entry that is still intact.
  */
+
 import { hash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
@@ -40,6 +41,7 @@ import { turns, wholeOf } from '../../../base/async.ts';
 import { makeFolder, namesInFolder } from '../../../base/folders.ts';
 import { nullIfMissing } from '../../../base/system-error.ts';
 import type { Blobs } from '../../storage/blobs/blobs.ts';
+import type { SkippedWithin } from '../../storage/chain/jump-log.ts';
 import { DisposableDatabase } from '../../storage/disposable-database.ts';
 import { disposableFailure, StorageError } from '../../storage/error.ts';
 import { type Hole, type HoleRange, markRange } from './holes.ts';
@@ -155,6 +157,7 @@ export type TableJournalOptions = {
   readonly isArchive?: boolean | undefined;
   /** The retention time of uploaded batches, if there is one. */
   readonly batchMs?: number | undefined;
+  readonly skippedWithin?: SkippedWithin;
   readonly blobs: Pick<Blobs, 'claim' | 'release' | 'size'>;
   /** Called with the table whose damaged batch has become a hole, or with null if the database was damaged. */
   readonly damaged?: (table: Uint8Array | null) => void;
@@ -428,7 +431,7 @@ function journalRemover(store: JournalStore) {
     }
   };
   const expire = async (timeMs: number): Promise<void> => {
-    const keptMs = isArchive ? Infinity : journalMs;
+    const keptMs = isArchive ? Infinity : journalMs + (store.skippedWithin?.(journalMs) ?? 0);
     batchesSinceMs = timeMs - Math.min(store.batchMs ?? Infinity, keptMs);
     for (const table of summaries.keys()) {
       if (!isArchive) await removeBefore(table, 'orders', timeMs - keptMs);

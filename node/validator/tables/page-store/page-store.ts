@@ -22,7 +22,7 @@ import { PageFiles } from './files.ts';
 import { type Lease, leaseName, newLease, PageLeases } from './leases.ts';
 import { collectFile, migratePages, recoverPages } from './upkeep.ts';
 
-/** Milliseconds for which a replaced version, and the refusals of a transition, stay readable. */
+/** Milliseconds of running time for which a replaced version, and the refusals of a transition, stay readable. */
 export const retiredMs = 24 * 3_600_000;
 /** The number of replaced pages that are kept. Each has a lease of up to 600 bytes in memory. */
 export const retiredCountMax = 150_000;
@@ -197,8 +197,7 @@ export async function openPageStore(
         const ended: Lease[] = [];
         for (const lease of leasesOf(table)?.active ?? []) {
           const next = settledLease(lease, needs);
-          if (!next.isHeld && next.runMs === null && next.untilMs <= needs.timeMs)
-            ended.push(lease);
+          if (!next.isHeld && next.runMs === null && next.untilMs === 0) ended.push(lease);
           else if (next !== lease) changed.push(next);
         }
         await leases.write(changed);

@@ -1,7 +1,9 @@
 /** Connects the parts that keep the tables of format 2 (see `keeper.ts`), and implements `../keeping.ts`. */
+
 import { join } from 'node:path';
 import { seatIndex } from '../../../../protocol/replica/epoch.ts';
 import { formatOf } from '../../../../protocol/table/encoding/format.ts';
+import type { SkippedWithin } from '../../storage/chain/jump-log.ts';
 import type { HolderAsker } from '../ask-holders.ts';
 import {
   type AskSeat,
@@ -24,6 +26,7 @@ export type NodeTriesDeps = ShareDeps & {
   /** That of all tables. */
   readonly directory: string;
   readonly retiredBytesMax: number;
+  readonly skippedWithin: SkippedWithin;
   readonly limits?: TrieLimits | undefined;
   readonly askHolders: HolderAsker;
   readonly ask: AskSeat;
@@ -48,6 +51,7 @@ export async function openTries(deps: NodeTriesDeps): Promise<NodeTries> {
     directory: join(deps.directory, 'tries'),
     // The rest is for patches, logs and the pages of format 1.
     retiredBytesMax: (3 * deps.retiredBytesMax) / 4,
+    skippedWithin: deps.skippedWithin,
     damaged,
   });
   const peers = trieReader({ askHolders, rules: () => final().rules });

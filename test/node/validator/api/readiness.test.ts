@@ -12,12 +12,12 @@ import { hiddenWorld } from '../../../support/ledger/world.ts';
 import { viewNode } from '../../../support/nodes/view-node.ts';
 
 /** @param versions - The version that each seat is ready for, or 0 for none. */
-async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
+async function seen(versions: readonly number[], world = changing(7, 3, 2), epoch = 1) {
   const node = viewNode({
     ...{ rules: world.rules, chain: world.tip, seat: 6 },
     change: (state) => {
       for (const [seat, version] of versions.entries())
-        receiveReady(state, { epoch: 1, seat, version, signature: new Uint8Array(64) });
+        receiveReady(state, { epoch, seat, version, signature: new Uint8Array(64) });
     },
   });
   const { warnings } = statusOf(node, { software: 'test', peers: 0, addresses: [] });
@@ -31,10 +31,10 @@ async function seen(versions: readonly number[], world = changing(7, 3, 2)) {
   };
 }
 
-test('reports nothing without epochs, or for versions that are not newer', async () => {
-  const nothing = { texts: [], warnings: [], finding: undefined };
+test('reports nothing for another term, or for versions that are not newer', async () => {
+  const nothing = { latest: 8, texts: [], warnings: [], finding: undefined };
   expect(await seen([4], hiddenWorld(7, 1, { version: 2 }))).toEqual(nothing);
-  expect(await seen([1, 2])).toEqual({ ...nothing, latest: 8 });
+  expect(await seen([1, 2])).toEqual(nothing);
 });
 
 test('does not warn about rules that this software supports', async () => {
@@ -44,6 +44,11 @@ test('does not warn about rules that this software supports', async () => {
     finding: { state: 'ok', remedy: 'To agree: anwansi node rules --ready 4' },
   });
   expect((await seen(Array(6).fill(4))).texts[0]).toMatch(/enough: epoch 1 is to begin with them$/);
+});
+
+test('without epochs, the next block can switch', async () => {
+  const { texts } = await seen(Array(6).fill(8), hiddenWorld(7, 1, { version: 7 }), 0);
+  expect(texts[0]).toMatch(/enough: the next block is to begin with them$/);
 });
 
 test('suggests the latest released rules once a seat is ready for them', async () => {

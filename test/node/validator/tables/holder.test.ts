@@ -60,6 +60,7 @@ test('a start or a change of seats reads each table a few times; an idle epoch r
     keys: world.keys.seat(0),
     network: {},
     programs: { replace: () => {} },
+    skippedWithin: () => 0,
     failed: fail,
   } as never);
   const readsOf = (act: () => void): Promise<number> => {

@@ -1,4 +1,4 @@
-// Goal: a ledger changes its rules only in the first block of an epoch, with a valid certificate. A
+// Goal: a ledger changes to rules before 8 only in the first block of an epoch, with a valid certificate. A
 // reader who knows only the genesis can verify files from before and after the switch.
 // Method: use real ledgers of rules 2 and 3. Each rejected block differs from a valid one in one
 // respect.
@@ -6,12 +6,10 @@
 import { describe, expect, test } from 'vitest';
 import { nativeSuite } from '../../../../node/base/crypto.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
-import { type BlockItem, blockItemCodec, itemsRoot } from '../../../../protocol/ledger/block.ts';
+import type { BlockItem } from '../../../../protocol/ledger/block.ts';
 import { switchedIn } from '../../../../protocol/ledger/epochs/switch.ts';
-import type { Header } from '../../../../protocol/ledger/header.ts';
 import { StateCursor, stateKeys } from '../../../../protocol/ledger/state.ts';
 import { readyQuorum } from '../../../../protocol/ledger/switch-certificate.ts';
-import { applyBlock, draftBlock } from '../../../../protocol/ledger/transition.ts';
 import { emptyUpdate } from '../../../../protocol/machine/value.ts';
 import { auditReceipt, concludeAudit } from '../../../../protocol/receipt/job/audit.ts';
 import { issueReceipt } from '../../../../protocol/receipt/job/issue.ts';
@@ -32,6 +30,7 @@ import {
   switchable,
   switchItem,
   switchRules,
+  verdictOn,
 } from '../../../support/ledger/rules-switch.ts';
 import { signedTransfer } from '../../../support/ledger/transactions.ts';
 import { devWorld, type LedgerWorld, smallProgram } from '../../../support/ledger/world.ts';
@@ -42,28 +41,6 @@ import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
 reachEveryLine('four', linesElsewhere('four', [[1, 6]]));
-
-type Forgery = { items?: readonly BlockItem[]; version?: number | null };
-
-/** The verdict on the next block, drafted from `offered`, with its items or version replaced. */
-function verdictOn(
-  world: LedgerWorld,
-  offered: readonly BlockItem[],
-  forged: Forgery = {},
-): string {
-  const { tip } = world;
-  const rules = world.nextRules();
-  const draft = draftBlock(tip, world.seal(rules, tip.header.view + 1), offered, rules);
-  const items = forged.items?.map((item) => blockItemCodec.encode(item)) ?? draft.items;
-  const { version: drafted = null, ...rest } = draft.header;
-  const { version = drafted } = forged;
-  const header: Header = {
-    ...{ ...rest, itemsRoot: itemsRoot(items) },
-    ...(version === null ? {} : { version }),
-  };
-  const applied = applyBlock(tip, header, items, rules);
-  return applied.ok ? `version ${applied.chain.header.version ?? 'of the genesis'}` : applied.code;
-}
 
 test('a switch needs five sixths of the seats, and never fewer than a quorum', () => {
   expect([4, 5, 6, 7, 12, 13, 100].map(readyQuorum)).toEqual([4, 5, 5, 6, 10, 11, 84]);
@@ -175,7 +152,7 @@ test('a switch is signed by the seats of the new epoch, not those of the old one
   expect(verdictOn(world, [valid])).toBe('version 4');
 });
 
-test.each([1, 2, 3])('a network of rules %i without epochs cannot switch', (version) => {
+test.each([1, 2, 3])('a network of rules %i without epochs cannot switch to rules 4', (version) => {
   const world = devWorld(4, version, version === 1 ? {} : { epochMs: 0 });
   world.block();
   for (const epoch of [0, 1]) {

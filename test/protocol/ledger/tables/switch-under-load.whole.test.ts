@@ -1,4 +1,4 @@
-// Goal: a switch from rules 5 to 6 loses and repeats nothing, at whichever stage it meets a job, a group of
+// Goal: a switch from rules 5 to 6, or to 8 in any block, loses and repeats nothing, at whichever stage it meets a job, a group of
 // orders or a bulk batch, and the tables can then be converted.
 // Method: start the same work a varying number of blocks before the switch, on a ledger with scripted
 // seats. Compare the rows with a sequential model.
@@ -91,3 +91,51 @@ test('work of each kind and stage ends once, and the tables are then converted',
     ]),
   );
 });
+
+/** Switches a network without epochs to rules 8 so many blocks after its work began. Returns the stages that it met. */
+function switchInBlock(version: number, blockCount: number): readonly string[] {
+  const world = new TableWorld(4, 1, { version, epochMs: 0 });
+  const tables = ['bulk', 'orders'].map((name) => world.create({ name }));
+  const [bulk, ordered] = tables as [Uint8Array, Uint8Array];
+  const batches = [batch, batch].map((lines) => [0, world.request(bulk, lines)] as const);
+  expect(world.step(...batches)).toEqual([null, null]);
+  // Rules 4 have no orders.
+  const orders = Array.from({ length: version > 4 ? blockCount : 0 }, () => deposits);
+  for (let block = 0; block < blockCount; block++)
+    if (version > 4) expect(world.step([1, world.order(ordered, deposits)])).toEqual([null]);
+    else world.step();
+  const cursor = new StateCursor(world.tip.map);
+  const met = cursor.open().map((id) => {
+    const { kind } = machineStore(cursor).task(id).get()!;
+    return `${kind} ${cursor.job(id)!.state}`;
+  });
+
+  expect(world.block([switchItem(world, { version: 8 })])).toEqual([]);
+  expect(world.tip.header.version).toBe(8);
+  expect(world.step([1, world.order(ordered, deposits)])).toEqual([null]);
+  const conversions = tables.map((table) => [0, world.conversion(table)] as const);
+  expect(world.step(...conversions)).toEqual([null, null]);
+  for (const table of tables) world.settle(table);
+  for (const [table, rows] of [
+    [bulk, modelOf([batch, batch])],
+    [ordered, modelOf([...orders, deposits])],
+  ] as const) {
+    expect(new Set(world.records(table).map(endOf))).toEqual(new Set(['done']));
+    expect(world.head(table).root).toEqual(definedTrie(rows, null).root);
+  }
+  expect(world.surplus()).toBe(0n);
+  return met;
+}
+
+test.each([4, 5, 6, 7])(
+  'work of rules %i ends once if any block switches to rules 8',
+  (version) => {
+    const met = Array.from({ length: 12 }, (_, count) => switchInBlock(version, count)).flat();
+    const kinds = ['gather', 'step', ...(version > 4 ? ['group'] : [])];
+    // A certificate can end its job in the block after the one that has ordered it.
+    const states = version < 7 ? ['ordered', 'running'] : ['ordered'];
+    expect(new Set(met)).toEqual(
+      new Set(kinds.flatMap((kind) => states.map((state) => `${kind} ${state}`))),
+    );
+  },
+);

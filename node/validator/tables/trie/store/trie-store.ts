@@ -10,6 +10,7 @@
  * This file deletes the other segments after a day, or earlier if all tables together have too many.
  * @see spec/protocol/storage.md B44
  */
+
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -17,6 +18,7 @@ import { mark } from '../../../../../protocol/assert.ts';
 import { type Hex, hex } from '../../../../../protocol/bytes.ts';
 import { turns } from '../../../../base/async.ts';
 import { limitKernelCache } from '../../../../sandbox/trie/kernel.ts';
+import type { SkippedWithin } from '../../../storage/chain/jump-log.ts';
 import { disposableFailure, StorageError } from '../../../storage/error.ts';
 import { type Eviction, retiredMs } from '../../page-store/page-store.ts';
 import { OpenFiles, Segments } from './segments.ts';
@@ -33,6 +35,7 @@ export type TrieStoreOptions = {
   readonly retiredBytesMax: number;
   /** Called when a bucket of a table has lost a chunk. */
   readonly damaged: (table: Uint8Array) => void;
+  readonly skippedWithin?: SkippedWithin;
   readonly segmentBytes?: number;
 };
 
@@ -115,8 +118,8 @@ export async function openTrieStore(options: TrieStoreOptions): Promise<TrieStor
       retired.push({ end, timeMs });
       retiring.add(table);
     }
-    while (retired.length > 0 && retired[0]!.timeMs + retiredMs <= timeMs)
-      await removeOldest(table);
+    const keptMs = retiredMs + (options.skippedWithin?.(retiredMs) ?? 0);
+    while (retired.length > 0 && retired[0]!.timeMs + keptMs <= timeMs) await removeOldest(table);
     while (retiredBytes() > options.retiredBytesMax) {
       const largest = [...retiring].reduce((a, b) =>
         retiredBytesOf(a) >= retiredBytesOf(b) ? a : b,
