@@ -172,7 +172,7 @@ export function wakeDueTables(ledger: TaskLedger): void {
   for (; load.weight < limit; load.weight += wakeWeight) {
     const dueMs = firstWakeMs(cursor);
     if (dueMs === null || dueMs > timeMs) return;
-    const table = wakePlace(cursor, wakeTickAt(dueMs)).existing()[0]!;
+    const table = wakePlace(cursor, wakeTickAt(dueMs)).existing();
     // First, so that a bug with one table cannot hold up the others.
     removeWake(cursor, table, wakeTickAt(dueMs));
     survives(cursor, () => wakeTable(ledger, table));

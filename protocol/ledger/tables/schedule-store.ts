@@ -1,10 +1,9 @@
 /** What the state stores about the schedules of tables, and under which keys. */
 
 import { mark } from '../../assert.ts';
-import { sameBytes } from '../../bytes.ts';
 import { type Codec, codec } from '../../codec/codec.ts';
 import { addressShape } from '../../codec/common.ts';
-import { list, nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
+import { nullable, type ShapeOf, struct, uint } from '../../codec/schema.ts';
 import { timeMsMax } from '../../params.ts';
 import { batchTagShape } from '../../table/encoding/orders.ts';
 import { countShape } from '../../table/encoding/rounds.ts';
@@ -17,9 +16,7 @@ import type { TableHead } from './store.ts';
 
 /** The length of a tick in milliseconds. With it, every time fits into the index. */
 export const wakeTickMs = 256;
-const wakeCountMax = 256;
-/** Leaves room for the ticks after it, if it is full. */
-const wakeTickMax = 2 ** 40 - 2 ** 24;
+const wakeTickMax = 2 ** 40 - 1;
 /** The pause doubles with this many failures in a row. */
 export const failureCountMax = 9;
 
@@ -52,7 +49,12 @@ export const scheduleEntryCodec: Codec<ScheduleEntry> = /* @__PURE__ */ codec(
   16_384,
   entryShape,
 );
-const wakeCodec = /* @__PURE__ */ codec('table wake', 16_384, list(addressShape, wakeCountMax, 1));
+const wakeCodec = /* @__PURE__ */ codec('table wake', 64, addressShape);
+const linkCodec = /* @__PURE__ */ codec(
+  'table wake link',
+  128,
+  struct({ previous: nullable(addressShape), next: nullable(addressShape) }),
+);
 
 export const emptySchedule: ScheduleEntry = {
   dueMs: null,
@@ -78,31 +80,39 @@ export function scheduleOf({ cursor, rules }: TaskLedger, table: Uint8Array): Sc
   return rules.features.schedule ? schedulePlace(cursor, table).get() : null;
 }
 
-/** The tables that a tick wakes. */
+/** The first table that a tick wakes. Any number can choose one tick, so they form a linked list. */
 export function wakePlace(cursor: StateCursor, tick: number) {
   return cursor.place(wakeCodec, stateKey('table-wake/', tick));
+}
+
+/** The neighbors of a table in the list of its tick. */
+export function wakeLink(cursor: StateCursor, table: Uint8Array) {
+  return cursor.place(linkCodec, stateKey('table-wake-link/', table));
 }
 
 export function wakeTickAt(timeMs: number): number {
   return Math.min(Math.floor((timeMs + wakeTickMs - 1) / wakeTickMs), wakeTickMax);
 }
 
-/** Lists a table under the first tick from `first` on that has room, and returns that tick. */
-export function addWake(cursor: StateCursor, table: Uint8Array, first: number): number {
-  let tick = first;
-  while (wakePlace(cursor, tick).get()?.length === wakeCountMax) tick++;
-  const before = wakePlace(cursor, tick).get();
-  wakePlace(cursor, tick).set([...(before ?? []), table]);
-  if (before === null) indexTime(cursor, 'table-wakes/', tick, true);
-  return tick;
+/** Puts a table that is not listed at the front of a tick's list. */
+export function addWake(cursor: StateCursor, table: Uint8Array, tick: number): void {
+  const next = wakePlace(cursor, tick).get();
+  wakePlace(cursor, tick).set(table);
+  wakeLink(cursor, table).set({ previous: null, next });
+  if (next === null) indexTime(cursor, 'table-wakes/', tick, true);
+  else wakeLink(cursor, next).set({ ...wakeLink(cursor, next).existing(), previous: table });
 }
 
+/** Does nothing if the table has already left the list. */
 export function removeWake(cursor: StateCursor, table: Uint8Array, tick: number): void {
-  const before = wakePlace(cursor, tick).get();
-  if (before === null) return;
-  const others = before.filter((one) => !sameBytes(one, table));
-  wakePlace(cursor, tick).set(others.length > 0 ? others : null);
-  if (others.length === 0) indexTime(cursor, 'table-wakes/', tick, false);
+  const link = wakeLink(cursor, table).get();
+  if (link === null) return;
+  const { previous, next } = link;
+  wakeLink(cursor, table).set(null);
+  if (next !== null) wakeLink(cursor, next).set({ ...wakeLink(cursor, next).existing(), previous });
+  if (previous === null) wakePlace(cursor, tick).set(next);
+  else wakeLink(cursor, previous).set({ ...wakeLink(cursor, previous).existing(), next });
+  if (previous === null && next === null) indexTime(cursor, 'table-wakes/', tick, false);
 }
 
 /** The chain time from which a block has a table to wake, or null. */

@@ -104,7 +104,8 @@ export function resetSchedule(ledger: TaskLedger, table: Uint8Array): void {
   const entry = scheduleOf(ledger, table);
   if (entry === null) return;
   mark('SC19');
-  schedulePlace(ledger.cursor, table).set({ ...entry, dueMs: 0, scan: null, pausedUntilMs: 0 });
+  const reset = { dueMs: 0, scan: null, failedScans: 0, pausedUntilMs: 0 };
+  schedulePlace(ledger.cursor, table).set({ ...entry, ...reset });
 }
 
 /** Forgets a due order that has ended, and begins its pause. @see spec/protocol/schedule.md SC12 */
@@ -198,10 +199,10 @@ export function reviewSchedule(ledger: TaskLedger, table: Uint8Array): void {
   const atMs = head.program === null ? null : nextOrderMs(ledger, table, entry);
   const isDue = atMs !== null && atMs <= timeMs;
   const tag = isDue ? queueDueOrder(ledger, table, head) : entry.tag;
-  let tick = atMs === null || tag !== null ? null : wakeTickAt(Math.max(atMs, timeMs + 1));
+  const tick = atMs === null || tag !== null ? null : wakeTickAt(Math.max(atMs, timeMs + 1));
   if (tick !== before.tick) {
     if (before.tick !== null) removeWake(cursor, table, before.tick);
-    if (tick !== null) tick = addWake(cursor, table, tick);
+    if (tick !== null) addWake(cursor, table, tick);
   }
   const isEmpty = (entry.dueMs ?? entry.slices ?? entry.scan ?? tag) === null;
   schedulePlace(cursor, table).set(isEmpty ? null : { ...entry, tag, tick });

@@ -145,6 +145,8 @@ export const transitionCodec: Codec<TransitionRecord> = codec('transition', 8_19
 
 /** Maximum concurrent table jobs. Even with turns and computations, too few to raise the fee of jobs. */
 export const placeCountMax = 128;
+/** Scans are long and start again by themselves, so they have places of their own. */
+export const scanPlaceCountMax = 32;
 
 const queueCodec = codec('table queue', 131_072, list(requestShape, queuedCountMax + 1, 1));
 const runCodec = codec('table run', 8_192 + 40 * seatCountMax, runShape);
@@ -168,6 +170,8 @@ export const tableKeys = {
   bytes: () => utf8('table-bytes'),
   places: () => utf8('table-places'),
   waiting: (number: number) => stateKey('table-waiting/', number),
+  scanPlaces: () => utf8('scan-places'),
+  scanWaiting: (number: number) => stateKey('scan-waiting/', number),
 };
 
 /** The part of the state that tables use. Each accessor returns an entry with `get` and `set`. */
@@ -184,6 +188,8 @@ export function tableStore(cursor: StateCursor) {
     /** How many tasks hold a slot; the index of the first waiting task, and the index after the last. */
     places: () => cursor.place(placesCodec, tableKeys.places()),
     waiting: (number: number) => cursor.place(waitingCodec, tableKeys.waiting(number)),
+    scanPlaces: () => cursor.place(placesCodec, tableKeys.scanPlaces()),
+    scanWaiting: (number: number) => cursor.place(waitingCodec, tableKeys.scanWaiting(number)),
   };
 }
 

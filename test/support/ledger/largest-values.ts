@@ -28,11 +28,16 @@ import {
 } from '../../../protocol/ledger/tables/order-store.ts';
 import { sweepPlace } from '../../../protocol/ledger/tables/outcome-sweep.ts';
 import { approvalsPlace } from '../../../protocol/ledger/tables/owners.ts';
-import { schedulePlace, wakePlace } from '../../../protocol/ledger/tables/schedule-store.ts';
+import {
+  schedulePlace,
+  wakeLink,
+  wakePlace,
+} from '../../../protocol/ledger/tables/schedule-store.ts';
 import {
   dueCountMax,
   placeCountMax,
   queuedCountMax,
+  scanPlaceCountMax,
   type TableStore,
   tableStore,
 } from '../../../protocol/ledger/tables/store.ts';
@@ -579,6 +584,12 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
     tail: count,
   }),
   'table-waiting': ofTables((store) => store.waiting(count), id),
+  'scan-places': ofTables((store) => store.scanPlaces(), {
+    taken: scanPlaceCountMax,
+    head: count,
+    tail: count,
+  }),
+  'scan-waiting': ofTables((store) => store.scanWaiting(count), id),
   order: ofOrders(
     (store) => store.order(orderName),
     {
@@ -678,7 +689,8 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
     pausedUntilMs: timeMs,
     tick: count,
   }),
-  'table-wake': at(({ cursor }) => wakePlace(cursor, 2 ** 40 - 1), times(256, id)),
+  'table-wake': at(({ cursor }) => wakePlace(cursor, 2 ** 40 - 1), id),
+  'table-wake-link': at(({ cursor }) => wakeLink(cursor, id), { previous: id, next: id }),
   'table-wakes': at(
     ({ cursor }) => timeIndexNode(cursor, 'table-wakes/', 4, 2 ** 32 - 1),
     times(256, 255),

@@ -9,11 +9,20 @@ import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
 import { balanceNeeded } from '../../../../protocol/ledger/tables/schedule.ts';
-import { firstWakeMs, schedulePlace } from '../../../../protocol/ledger/tables/schedule-store.ts';
+import {
+  addWake,
+  firstWakeMs,
+  removeWake,
+  schedulePlace,
+  wakePlace,
+  wakeTickMs,
+} from '../../../../protocol/ledger/tables/schedule-store.ts';
+import { scanPlaceCountMax } from '../../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
+import { emptyMap, mapRoot } from '../../../../protocol/merkle/map.ts';
 import { rerunRecord } from '../../../../protocol/receipt/table/rerun.ts';
 import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
-import { isDueOrder } from '../../../../protocol/table/encoding/schedule.ts';
+import { isDueOrder, scheduleWriter } from '../../../../protocol/table/encoding/schedule.ts';
 import { rounds } from '../../../support/effort.ts';
 import { scriptedLanes } from '../../../support/ledger/certified-seats.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
@@ -241,6 +250,18 @@ describe('a scheduled call', () => {
     expect([t.rows().get('ran:a'), t.world.surplus()]).toEqual([1, 0n]);
   });
 
+  test('runs although an owner has canceled its order', () => {
+    const t = begin();
+    t.write(schedule(t.nowMs() + 1_000, { name: 'a' }));
+    t.until(() => t.entry()!.tag !== null);
+    const order = { table: t.table, writer: scheduleWriter, tag: t.entry()!.tag! };
+    expect(t.world.step([0, { kind: 'cancel', ...order }])).toEqual([null]);
+    t.until(() => t.entry()?.failedOrders === 1);
+    t.drain();
+    expect([...t.rows().keys()].filter((key) => key.startsWith('_'))).toEqual([]);
+    expect(t.world.surplus()).toBe(0n);
+  });
+
   test('waits while the table has no program', () => {
     const t = begin();
     t.write(schedule(t.nowMs() + 1_000, { name: 'a' }));
@@ -361,6 +382,46 @@ describe('a scan', () => {
     expect(t.rows().get('ran:s')).toBe(1);
   });
 
+  test('takes no place from groups, however often it is dropped and started again', () => {
+    const t = begin();
+    const { world, table } = t;
+    t.write(scan('s'));
+    const send = (account: number, change: object) => {
+      const action = { kind: 'table', change } as Parameters<typeof world.signed>[1];
+      expect(
+        world.block([world.signed(world.keys.account(account), action)], { stepMs: 100 }),
+      ).toEqual([]);
+    };
+    /** No scan gets a certificate. */
+    const certifyGroups = () => {
+      const items = scriptedLanes(world)
+        .flatMap((lane) => lane.due() ?? [])
+        .filter(({ statement }) => t.cursor().job(statement.job)!.tier !== 'scan');
+      world.block(
+        items.map((signed) => ({ kind: 'statement', signed })),
+        { stepMs: 100 },
+      );
+    };
+    const isFull = () => {
+      const places = world.store.scanPlaces().get();
+      return places?.taken === scanPlaceCountMax && places.tail > places.head;
+    };
+    for (let count = 0; count < 2 * scanPlaceCountMax && !isFull(); count++) {
+      send(0, { kind: 'configure', table, program: bankId, writers: null });
+      certifyGroups();
+    }
+    expect([isFull(), world.store.places().get()]).toEqual([true, null]);
+    const order = t.order([put([['h/0', { bank: '0', units: 7 }]])]);
+    send(1, order);
+    certifyGroups();
+    expect(endOf(world.outcome(1, order)!.record)).toBe('done');
+    // The world has not counted what `send` has burned.
+    const surplus = world.surplus();
+    t.drain();
+    expect(t.rows().get('result:s')).toHaveProperty('totals');
+    expect([world.store.scanPlaces().get(), world.surplus()]).toEqual([null, surplus]);
+  });
+
   test('that is canceled has no finish', () => {
     const t = running();
     const order = t.order([['cancel', { row: '_scans/s' }]]);
@@ -446,4 +507,28 @@ describe('a scan', () => {
     expect([t.entry(), t.cursor().tokens(t.table), t.world.surplus()]).toEqual([null, 0n, 0n]);
     expect(tokensOf() - before).toBeGreaterThan(99n * 10n ** 6n);
   });
+});
+
+test('any number of tables can wait for one tick, and leave it in any order without a trace', () => {
+  const { below } = stream(hash('dev', 'wakes', 1));
+  const cursor = new StateCursor(emptyMap);
+  const tables = Array.from({ length: 900 }, (_, at) => hash('dev', 'table', at));
+  const ticks = new Map<Uint8Array, number>();
+  for (let step = 0; step < 4_000; step++) {
+    const table = tables[below(tables.length)]!;
+    removeWake(cursor, table, ticks.get(table) ?? 0);
+    ticks.delete(table);
+    if (below(5) === 0) continue;
+    ticks.set(table, below(4) === 0 ? 2 ** 30 + below(300) : 7);
+    addWake(cursor, table, ticks.get(table)!);
+  }
+  expect([...ticks.values()].filter((tick) => tick === 7).length).toBeGreaterThan(256);
+  while (ticks.size > 0) {
+    const tick = firstWakeMs(cursor)! / wakeTickMs;
+    const table = wakePlace(cursor, tick).existing();
+    expect([tick, ticks.get(table)]).toEqual([Math.min(...ticks.values()), tick]);
+    removeWake(cursor, table, tick);
+    ticks.delete(table);
+  }
+  expect(mapRoot(cursor.finish())).toEqual(mapRoot(emptyMap));
 });
