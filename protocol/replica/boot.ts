@@ -98,6 +98,7 @@ export function boot(setup: ReplicaSetup, kept: Kept, now: number): Stepped {
     rules: { ...setup, fence, ledger, engine, seat: engine.self },
     otherSeats: otherSeats(final, ledger),
     readiness: readinessAt(final, ledger, null),
+    switchOffers: { count: 0, pausedCount: 0 },
     readyFor: null,
     unknownRules: null,
     closing: finalCertificate === null ? last : null,

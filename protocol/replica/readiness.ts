@@ -77,12 +77,34 @@ export function signalReady(state: ReplicaState): void {
   state.effects.push({ kind: 'publish', topic: 'rules', bytes: readyCodec.encode(ready) });
 }
 
+/** The pause after a switch that we have proposed doubles this many times. */
+const pauseDoublingCount = 4;
+
 /**
- * The switch certificate that a leader puts first in its block. After f + 1 views without a block, the leader
- * keeps the old rules, because some seats have signed for software that they do not run.
+ * The switch certificate that a leader puts first in its block. Call this once for each block.
+ *
+ * Some seats may have signed for software that they do not run. Within an epoch, that would cost us every view that we
+ * lead, and under rules 2 and 3 even our seat. So each attempt is followed by more blocks of the old rules.
  * @see spec/protocol/upgrades.md F42
  */
 export function offeredSwitch(
+  state: ReplicaState,
+  parent: ChainState,
+  leadership: Leadership,
+): readonly ItemOf<'switch'>[] {
+  const offered = collectedSwitch(state, parent, leadership);
+  if (offered.length === 0 || parent.header.epoch !== state.rules.ledger.epoch) return offered;
+  const { count, pausedCount } = state.switchOffers;
+  if (pausedCount > 0) {
+    state.switchOffers = { count, pausedCount: pausedCount - 1 };
+    return [];
+  }
+  state.switchOffers = { count: count + 1, pausedCount: 2 << Math.min(count, pauseDoublingCount) };
+  return offered;
+}
+
+/** Empty after f + 1 views without a block, so that an epoch can begin under the old rules. */
+function collectedSwitch(
   { readiness, rules: { ledger } }: ReplicaState,
   { header }: ChainState,
   { view, parent }: Leadership,

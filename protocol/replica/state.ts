@@ -166,6 +166,8 @@ export type ReplicaState = {
   otherSeats: readonly (readonly Seat[])[];
   /** Null in a network without epochs. */
   readiness: Readiness;
+  /** How often we have proposed a switch within an epoch, and how many of our next blocks keep the old rules. */
+  switchOffers: { readonly count: number; readonly pausedCount: number };
   /** The version of the rules that our operator is ready for. */
   readyFor: number | null;
   /** An unknown rules version found in a final block. We cannot follow the chain past that block. */

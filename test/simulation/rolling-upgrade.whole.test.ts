@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest';
 import { fixedTermMs } from '../../protocol/ledger/epochs/switch.ts';
 import { rounds, seedsUpTo } from '../support/effort.ts';
+import type { Machine } from './machine.ts';
 import { loadMachine } from './mutant.ts';
 import { type RollingCase, rollingCaseOf, rollingWorld, runRolling } from './rolling-upgrade.ts';
 import type { SwitchWorld } from './switch.ts';
@@ -84,14 +85,22 @@ test('without epochs, rules 7 stay until all four agree, and a withdrawn agreeme
   expect([versionsOf(scene), scene.violations()]).toEqual([[8, 8, 8, 8], []]);
 });
 
-test('a seat that signs for rules 8 but never votes for them cannot stall the chain', () => {
-  const scene = rollingWorld({ ...calm, version: 5 });
+/** The share of views that get a block, while a seat signs for rules 8 but never votes for them. */
+function besideFalseSigner(machine?: Machine): number {
+  const scene = rollingWorld({ ...calm, version: 3 }, machine);
   install(scene, 0, 1);
   scene.signFalsely(3, 8);
-  expect(scene.world.run(300_000, () => scene.top(0).height > 10)).toBe(true);
+  expect(scene.world.run(600_000, () => scene.top(0).height > 100)).toBe(true);
   expect(scene.proposed.filter(({ version }) => version === 8)).not.toEqual([]);
-  expect([settlesJob(scene), versionsOf(scene)]).toEqual([true, [5, 5, 5, 5]]);
+  expect([settlesJob(scene), versionsOf(scene)]).toEqual([true, [3, 3, 3, 3]]);
   expect([scene.stopped.size, scene.violations()]).toEqual([0, []]);
+  return scene.top(0).height / scene.top(0).view;
+}
+
+test('a false signer costs few views, unless leaders try the switch in every block', async () => {
+  expect(besideFalseSigner()).toBeGreaterThan(0.85);
+  const cut = { file: 'replica/readiness.ts', text: 'if (pausedCount > 0)', by: 'if (false)' };
+  expect(besideFalseSigner(await loadMachine([cut]))).toBeLessThan(0.7);
 });
 
 test.each([
