@@ -61,7 +61,7 @@ function workCharge(
 }
 
 /** The ends of a job that its orders can cause, and that have kept the seats and the table busy. */
-const stallReasons = [
+export const stallReasons: readonly string[] = [
   'JOB_OUT_OF_TIME',
   'JOB_OUT_OF_WAVES',
   'PROGRAM_TOO_SLOW',

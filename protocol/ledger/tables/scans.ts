@@ -1,6 +1,8 @@
 /** The job of a scan: orders it, and keeps its result for the table's next due order. */
 import { mark } from '../../assert.ts';
+import { minBigInt } from '../../big-integers.ts';
 import { sameBytes } from '../../bytes.ts';
+import { builtInAddress } from '../../crypto/built-in-addresses.ts';
 import { jobId } from '../../job/job.ts';
 import {
   decodeScanValue,
@@ -9,11 +11,13 @@ import {
   unavailableCause,
 } from '../../table/schedule/totals.ts';
 import type { BlockContext } from '../context.ts';
+import type { JobRecord } from '../job-record.ts';
 import { chooseCertifiedLanes } from '../jobs/certified-draw.ts';
 import { openJob } from '../jobs/order.ts';
 import type { ScanTask, TaskLedger } from '../tasks/store.ts';
 import { dropTask } from './job-slots.ts';
 import { wakeTable } from './lifecycle.ts';
+import { stallReasons } from './order-outcomes.ts';
 import {
   type ScheduleEntry,
   scheduleOf,
@@ -49,6 +53,25 @@ export function orderScan(ledger: TaskLedger, block: BlockContext, task: ScanTas
   const terms = { tier: 'scan', spare: 0, escrow, submitter: table, lossExponent } as const;
   openJob(cursor, job, block, block.parent, terms);
   chooseCertifiedLanes(cursor, jobId(job), false, rules);
+}
+
+/**
+ * Charges the table for the lanes without a result, if it can have caused that. Otherwise its owner could keep the
+ * seats busy for free. Nobody earns these tokens, so seats gain nothing by stalling.
+ * @see spec/protocol/schedule.md SC20
+ */
+export function chargeFailedScan(ledger: TaskLedger, task: ScanTask, record: JobRecord): void {
+  if (!stallReasons.includes(record.reason) && entryOfScan(ledger, task) !== null) return;
+  const { lanes, items, fuelItem, fee, plan } = record;
+  let lostItems = 0;
+  for (let item = 0; item < items && lanes.length > 0; item++)
+    if (lanes[item % lanes.length]!.claim === null) lostItems++;
+  if (lostItems === 0) return;
+  mark('SC20');
+  const lost = { items: lostItems, fuelItem, fee, seats: plan!.perLane };
+  const tokens = minBigInt(ledger.rules.contracts.escrow(lost), ledger.cursor.tokens(task.table));
+  ledger.credit(task.table, -tokens);
+  ledger.credit(builtInAddress('null'), tokens);
 }
 
 /**

@@ -8,6 +8,7 @@ import { mark } from '../../assert.ts';
 import { sameBytes, utf8 } from '../../bytes.ts';
 import { builtInAddress } from '../../crypto/built-in-addresses.ts';
 import { jobId } from '../../job/job.ts';
+import { recent } from '../../lru.ts';
 import { orderCharges, scheduleTermsOf, type TableOrder } from '../../table/encoding/orders.ts';
 import {
   idleLine,
@@ -123,11 +124,21 @@ function afterDueOrder(ledger: TaskLedger, table: Uint8Array, entry: ScheduleEnt
   return { ...entry, tag: null, failedOrders, pausedUntilMs: ledger.timeMs + pauseMs };
 }
 
+// Cached, because any transfer can make the ledger check a table, and a plan for many seats is expensive.
+const laneSizes = recent<number>(1_024);
+
+function laneSize(seats: number, lossExponent: number, { adversary }: TableHead): number {
+  const name = `${seats}/${lossExponent}/${adversary}`;
+  const job = { lossExponent, adversary, tier: 'ledger', subtasks: 1 } as const;
+  const size = laneSizes.get(name) ?? planOf(job, seats, 0).perLane;
+  laneSizes.set(name, size);
+  return size;
+}
+
 /** The order that the ledger would queue, without its tag. */
 function dueOrderOf(ledger: TaskLedger, table: Uint8Array, head: TableHead): TableOrder {
   const { price, rules } = ledger;
-  const job = { lossExponent: tableLossExponent(ledger, table, head), adversary: head.adversary };
-  const { perLane } = planOf({ ...job, tier: 'ledger', subtasks: 1 }, rules.seats.length, 0);
+  const perLane = laneSize(rules.seats.length, tableLossExponent(ledger, table, head), head);
   const { work, deposit } = orderCharges({ rate: price * BigInt(perLane), price }, dueOrderMax);
   return {
     writer: scheduleWriter,

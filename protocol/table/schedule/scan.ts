@@ -27,8 +27,9 @@ export const sliceLimits = {
   limit: 2n ** 29n,
   keyCountMax: 4_096,
 } as const satisfies OwnCallLimits;
-/** A view keeps all that it has opened, so it is replaced after this many slices. */
+/** A view keeps all that it has opened, so it is replaced after this many slices, or bytes that they have read. */
 const viewSliceCount = 32;
+const viewBytesMax = 16 * 1024 * 1024;
 
 /** This reason is part of consensus. */
 const invalidScan = `a scan needs valid ranges, with rows for at most ${sliceCountMax} slices`;
@@ -54,7 +55,7 @@ class SliceRunner {
   /** A value that is too large is not yet a failure of the lane, because that of a later slice comes first. */
   hasFailed = false;
   rows: TrieOverlay;
-  #count = 0;
+  #viewed = { slices: 0, bytes: 0 };
   readonly #input: ScanInput;
   readonly #key: string;
   /** The message as JSON, up to its rows. */
@@ -81,8 +82,10 @@ class SliceRunner {
     this.fuel += 'failure' in ran ? 0n : ran.used.fuel;
     this.hasFailed = 'slice' in value;
     this.value = mergeScanValues(this.value, value);
-    if (++this.#count % viewSliceCount === 0)
-      this.rows = yield* TrieOverlay.open(this.#input.root, null);
+    this.#viewed.bytes += 'failure' in ran ? 0 : ran.used.bytes;
+    if (++this.#viewed.slices < viewSliceCount && this.#viewed.bytes < viewBytesMax) return;
+    this.#viewed = { slices: 0, bytes: 0 };
+    this.rows = yield* TrieOverlay.open(this.#input.root, null);
   }
 }
 

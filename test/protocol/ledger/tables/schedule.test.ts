@@ -2,6 +2,7 @@
 // Method: a bare ledger with scripted seats, and a program that counts its runs in rows.
 import { describe, expect, test } from 'vitest';
 import { sameBytes } from '../../../../protocol/bytes.ts';
+import { builtInAddress } from '../../../../protocol/crypto/built-in-addresses.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { quickParameters } from '../../../../protocol/ledger/genesis.ts';
@@ -467,6 +468,28 @@ describe('a scan', () => {
       failure: { cause: 'unavailable', reason: 'JOB_OUT_OF_TIME' },
     });
     expect([t.rows().get('result:t'), t.world.surplus()]).toMatchObject([{ totals: {} }, 0n]);
+  });
+
+  test.each([
+    ['expires', true],
+    ['settles', false],
+  ])('whose job %s costs its declared fuel only without a result', (_, expires) => {
+    const t = begin();
+    t.write(scan('s'));
+    const { job } = t.entry()!.scan!;
+    const burned = () => t.cursor().tokens(builtInAddress('null'));
+    t.until(() => t.cursor().job(job) !== null);
+    const { escrow } = t.cursor().job(job)!;
+    const before = burned();
+    for (let block = 0; t.cursor().job(job)!.ended === null; block++) {
+      expect(block).toBeLessThan(500);
+      if (expires) t.world.block([], { stepMs: t.world.genesis.parameters.stepMaxMs });
+      else t.certify(true);
+    }
+    // The escrow is for four seats, and a lane has two. The rest is the fee of the next due order.
+    const charge = expires ? escrow / 2n : 0n;
+    expect(burned() - before - charge).toBeOneOf([0n, 4n]);
+    expect([escrow > 1_000n, t.world.surplus()]).toEqual([true, 0n]);
   });
 
   test('that is dropped leaves the balance to a smaller one, which was requested meanwhile', () => {
