@@ -47,6 +47,7 @@ export function bodiesPage(
     '## Receipts',
     receipt,
     '## Types',
+    'A type with the column *Index* is an array of exactly those fields, unless it names several lengths.',
     ...[...types.sections].flatMap(([name, blocks]) => [`### ${name}`, ...blocks]),
   ]);
 }
@@ -97,7 +98,7 @@ function typeSections(notes: Readonly<Record<string, string>>) {
       return [`${index}`, inlineCode(field), type, noteOn(name, field)];
     });
     return [
-      `An array of length ${counts.join(' or ')}.`,
+      counts.length > 1 ? `An array of length ${counts.join(' or ')}.` : '',
       table(['Index', 'Field', 'Type', 'Description'], rows),
     ];
   }

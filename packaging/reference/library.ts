@@ -6,7 +6,12 @@ import { codeBlock, headingLink, inlineCode, page, table } from './markdown.ts';
 export const libraryFolder = 'library';
 
 const source = 'the exports in package.json and their doc comments';
-const kindLabels = { function: 'Functions', class: 'Classes', const: 'Constants', type: 'Types' };
+const kindLabels = {
+  function: 'Functions',
+  class: 'Classes',
+  const: 'Constants',
+  type: 'Types on other pages',
+};
 
 /** The other exports of `anwansi` are the parts of a node, which no application needs. */
 const coreExports: ReadonlySet<string> = new Set([
@@ -21,6 +26,47 @@ const coreExports: ReadonlySet<string> = new Set([
   'sha256',
   'unhex',
 ]);
+
+/** Plain data that a caller builds, or whose fields another page of the manual refers to. */
+const detailedTypes: ReadonlySet<string> = new Set([
+  'AppliedBatch',
+  'BatchTicket',
+  'BulkCaller',
+  'CallPosition',
+  'ClientErrorDetail',
+  'CommonReport',
+  'FieldOpening',
+  'FieldPlace',
+  'InputCopy',
+  'NamedRule',
+  'NewTable',
+  'OperationOutcome',
+  'Policy',
+  'QueryContext',
+  'ReactionRule',
+  'ReexecutionWish',
+  'RowChange',
+  'RowRange',
+  'SignedOutcome',
+  'TableMessage',
+  'TableRefusal',
+  'TransactionContext',
+  'TransactionOutcome',
+  'WatchedMessage',
+  'WriteDeadline',
+  'WriteError',
+  'WriteOutcome',
+]);
+
+/**
+ * Whether a declaration gets a section. The pages describe what a user calls or sets. The fields of
+ * other results are left to the editor, which shows them with their comments.
+ */
+function isDescribed({ kind, name, signature }: Declaration): boolean {
+  if (kind !== 'type' || !signature.includes('\n') || detailedTypes.has(name)) return true;
+  const hasFunction = /=>|[\w>?]\(/.test(signature.replace(/\/\*\*.*?\*\//gs, ''));
+  return hasFunction || /(Options|Request|Requirements|Settings)$/.test(name);
+}
 
 /** Where each declaration is described, by its ID. */
 type Places = Map<string, { readonly file: string; readonly heading: string }>;
@@ -50,7 +96,7 @@ export function libraryPages(all: readonly EntryPoint[]): Record<string, string>
     pages[`${libraryFolder}/${fileOf(name)}`] = page(inlineCode(name), source, [
       withoutEntryName(summary),
       'See also the [other entry points](../library.md).',
-      ...declarationBlocks(fileOf(name), exports, places),
+      ...declarationBlocks(fileOf(name), exports.filter(isDescribed), places),
     ]);
   return pages;
 }
@@ -72,7 +118,7 @@ function indexPage(entries: readonly EntryPoint[]): string {
         ['`anwansi/programs/NAME.wasm`', 'The compiled [example programs](example-programs.md).'],
       ],
     ),
-    'Some signatures use types that have no section here. Your editor shows their fields and comments. Signatures omit the `readonly` modifier of fields. In encoded types, `Union<{ a: Shape<A>; b: Shape<B> }>` means either `A` with `kind: "a"`, or `B` with `kind: "b"`.',
+    'The pages show every function, method and option, and the fields of the main results. Your editor shows the fields and comments of the other types. Types that a node reports, such as `JobView`, have the fields of the [HTTP API](http.md#types). Signatures omit the `readonly` modifier of fields.',
   ]);
 }
 
@@ -96,7 +142,9 @@ function declarationBlocks(
         commentText(comment),
       );
     }
-    const links = ofKind.map(({ id, name }) => {
+    // Readers reach a type through a signature, so the index has only the types of other pages.
+    const indexed = ofKind.filter(({ id }) => kind !== 'type' || places.get(id)!.file !== file);
+    const links = indexed.map(({ id, name }) => {
       const place = places.get(id)!;
       return headingLink(place.heading, inlineCode(name), place.file === file ? '' : place.file);
     });
