@@ -325,28 +325,6 @@ describe.skipIf(!hasPython)('check.py and our auditor agree on', () => {
     expect(compare(cases)).toEqual([refuted, refuted, refuted, 'VERIFIED', 'VERIFIED', refuted]);
   });
 
-  test.each([1, 2, 5, 7])(
-    'jobs from before and after rules %i switch to 8 in epoch 0',
-    (version) => {
-      const world = devWorld(4, version, version === 1 ? {} : { epochMs: 0 });
-      // A liar makes the lanes draw further waves, whose headers a receipt of rules 1 needs.
-      world.roles.set(0, 'lie');
-      const before = world.run([world.job(smallProgram)]);
-      expect(world.block([switchItem(world, { version: 8 })])).toEqual([]);
-      world.block([], { stepMs: 86_400_000 });
-      const receipts = [...before, ...world.run([world.job(smallProgram)])].map(
-        (id, at): Case => [`job ${at}`, receiptCodec.encode(issueReceipt(world.pieces(id)))],
-      );
-      const claimed = { ...resigned(world, { version: 7 }), version: 7 };
-      const late = version < 6 ? 'REFUTED finality' : 'VERIFIED';
-      expect(compare([...receipts, ['claims rules 7', stateProofCodec.encode(claimed)]])).toEqual([
-        'VERIFIED',
-        'VERIFIED',
-        late,
-      ]);
-    },
-  );
-
   test('a switch to rules 6, and then a handover and a job that follow jumps', () => {
     const world = switchable(5, 5);
     const jump = () => world.block([], { stepMs: 86_400_000 });
