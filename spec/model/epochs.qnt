@@ -1,5 +1,6 @@
 // The change of seats and rules at an epoch boundary, jumps of time, and the expulsion of newcomers. The rules are
-// in ../protocol/epochs.md, upgrades.md and time.md.
+// in ../protocol/epochs.md, upgrades.md and time.md. The only switch here is from rules 5 to 6. A switch to rules 8
+// can be in any block, and is in upgrade.qnt.
 // Consensus within an epoch is reduced to its theorem, which consensus.qnt checks.
 // Key 0 is always Byzantine. The other keys become Byzantine once their seats have retired.
 module epochs {
