@@ -8,10 +8,20 @@ import { bugs as lane } from './lane.ts';
 import { bugs as motions } from './motions.ts';
 import { bugs as parts } from './parts.ts';
 import { locate } from './quint.ts';
+import { bugs as schedule } from './schedule.ts';
 import { bugs as table } from './table.ts';
 import { bugs as upgrade } from './upgrade.ts';
 
-const bugs = [certificates, consensus, Object.values(lane), motions, parts, table, upgrade].flat();
+const bugs = [
+  certificates,
+  consensus,
+  Object.values(lane),
+  motions,
+  parts,
+  schedule,
+  table,
+  upgrade,
+].flat();
 
 test.each(bugs)('the code still has the text for the bug "$name"', (bug) => {
   const source = readFileSync(bug.file, 'utf8');
