@@ -128,7 +128,7 @@ module schedule {
   pure def wakeTable(t: Table): Table = t.reviewSchedule().beginNext()
   pure def leaveRun(t: Table): Table = wakeTable({ ...t, running: IDLE })
   pure def resetSchedule(t: Table): Table =                                                            // SC19
-    if (t.entry.isStored) { ...t, entry: { ...t.entry, due: 0, scan: NO_SCAN, pausedUntil: 0 } } else t
+    if (t.entry.isStored) { ...t, entry: { ...t.entry, due: 0, scan: NO_SCAN, pausedUntil: 0, failedScans: 0 } } else t
   // `stage` and `fuel` are those of the due order, if it is among the orders.
   pure def endOrders(t: Table, orders: List[Order], stage: str, fuel: int): Table =
     val rest = { ...t, orders: t.orders.select(o => orders.select(one => one == o) == []) }
@@ -191,6 +191,9 @@ module schedule {
       else if (value == UNAVAILABLE and t.entry.failedScans < 2) { ...t.entry, failedScans: t.entry.failedScans + 1, scan: NO_SCAN }
       else { ...t.entry, failedScans: 0, scan: { ...t.entry.scan, hasEnded: true, value: value } }
     wakeTable({ ...t, entry: entry, jobs: t.jobs.exclude(Set(j)), balance: t.balance + scanEscrow(j.scan.request.slices) - cost })
+  // No job of the model runs out of time, so only a dropped scan pays for its lanes without a claim.
+  pure def lostFuel(t: Table, j: Job): int =                                                           // SC20
+    if (t.isCurrent(j)) 0 else RATE * scanEscrow(LANE_SLICES * j.lanes.size()) / 6
   // A lane stops after a slice that fails.
   pure def certify(t: Table, j: Job, lane: int): Table =                                               // SC16, SC17
     val own = laneValue(t.versions[j.scan.version].data, lane)
@@ -224,7 +227,7 @@ module schedule {
     if (i.kind == "endGroup" or i.kind == "failDueOrder") t.endGroup(i.kind == "endGroup", i.isShort)
     else if (i.kind == "damageGroup" or i.kind == "failGroup") t.failGroup(i.kind == "damageGroup")
     else t.jobs.filter(j => j.scan.version == i.version).fold(t, (_, j) =>
-      if (i.kind == "certify") t.certify(j, i.number) else t.endScan(j, UNAVAILABLE, j.cost))
+      if (i.kind == "certify") t.certify(j, i.number) else t.endScan(j, UNAVAILABLE, j.cost + t.lostFuel(j)))
   // A task that another one adds waits for the next block.
   pure def orderTasks(t: Table): Table =
     val after = t.jobs.filter(j => not(j.isOrdered)).fold(t, (some, j) => some.orderScan(j))

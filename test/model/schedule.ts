@@ -156,6 +156,12 @@ export const bugs: readonly PlantedBug[] = [
     replacement: 'dueMs: 0,',
   },
   {
+    name: 'a dropped scan fails for free',
+    file: scans,
+    original: ' && entryOfScan(ledger, task) !== null',
+    replacement: '',
+  },
+  {
     name: 'a scan starts although the program has changed',
     file,
     original: ' && isSameProgram',
