@@ -128,9 +128,11 @@ function provedJob(pieces: ChainPieces): ProvedJob {
     mark('V10');
     throw new ReceiptError({ code: 'RECEIPT_JOB_UNFINISHED', state });
   }
-  if (own === undefined && featuresOfJob(record).retiredRecords) missing('the record of the job');
   assert(ended <= final.height, 'what is recorded in a state has happened by then');
-  return { record, ended, end: { record: bytes, proof: own?.proof ?? proveKey(map, key) } };
+  const end = featuresOfJob(record).retiredRecords
+    ? (own ?? missing('the record of the job'))
+    : { record: bytes, proof: proveKey(map, key) };
+  return { record, ended, end };
 }
 
 function recordEvidence(pieces: ChainPieces, job: ProvedJob, signed: SignedJob): RecordEvidence {
