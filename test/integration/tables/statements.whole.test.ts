@@ -266,11 +266,20 @@ test('old versions are signed after two validators have started from a snapshot,
   await until('all have a later block', () =>
     network.nodes.every((one) => one.state().final.header.height >= start),
   );
+  let isLatest = false;
+  /** For the latest version, a block comes between the refused attempt and the new proof, which is then later. */
+  const noBlock = async (): Promise<null> => {
+    const heightOf = () => network.nodes[0]!.state().final.header.height;
+    const before = heightOf();
+    if (isLatest) await until('there is a later block', () => heightOf() > before);
+    isLatest = false;
+    return null;
+  };
   for (const one of network.nodes.slice(2)) {
     const { block } = one;
     const spies = [
       vi.spyOn(one.history, 'start').mockReturnValue(start),
-      vi.spyOn(one, 'block').mockImplementation(async (at) => (at < start ? null : block(at))),
+      vi.spyOn(one, 'block').mockImplementation(async (at) => (at < start ? noBlock() : block(at))),
     ];
     onTestFinished(() => {
       for (const spy of spies) spy.mockRestore();
@@ -278,6 +287,7 @@ test('old versions are signed after two validators have started from a snapshot,
   }
   const mirror = '--mirror old.db --trust dev';
   for (const version of [1, 2, 3]) {
+    isLatest = version === 3;
     await command(`table get old ama ${mirror} --at ${version} --statement old.statement`);
     await command(`table statements old old-${version} ${mirror} --at ${version}`);
     for (const file of ['old.statement', `old-${version}/ama.statement`])

@@ -99,7 +99,9 @@ function signerOfGivenProofs(session: ReadSession): PageSigner {
     if (derived === null) throw new TableError(code!, because);
     const tree = hashedList(derived.leaves);
     for (let attempt = 1; ; attempt++) {
-      seats ??= await currentSeats(session, table);
+      // A statement cannot be dated after the block that proves its signers.
+      if (seats === undefined || seats.final.timeMs < derived.claim.untilMs)
+        seats = await currentSeats(session, table);
       const claim = { ...derived.claim, seatSet: seats.final.seatSetHash, root: tree.root };
       const body = encodeStatementRequest({ ...asked, claim, entries });
       const answers = statementAnswersCodec.decode(
