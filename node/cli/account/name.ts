@@ -6,9 +6,9 @@ import {
 import { hex } from '../../../protocol/bytes.ts';
 import { plainText, quotedName } from '../../base/text.ts';
 import { reviewNames } from '../../verifier/name-review.ts';
+import { readNamedTrust, saveNames, trustFileOption } from '../connection/trust-names.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { readNamedTrust, saveNames, trustFileOption } from '../verify/trust-names.ts';
 import { accountKey, keyForms } from './keys.ts';
 
 export const accountName = defineCommand({

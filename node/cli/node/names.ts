@@ -12,9 +12,9 @@ import type { Client } from '../../client/http/http.ts';
 import { type ReviewedName, reviewNames } from '../../verifier/name-review.ts';
 import { askNode, nodeOptions } from '../connection/connect.ts';
 import { catalogued } from '../connection/transaction.ts';
+import { readNamedTrust, saveNames, trustFileOption } from '../connection/trust-names.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { readNamedTrust, saveNames, trustFileOption } from '../verify/trust-names.ts';
 
 export const nodeNames = defineCommand({
   name: 'node names',

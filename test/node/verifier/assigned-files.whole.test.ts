@@ -119,6 +119,7 @@ function networkTable(name: string, line: string, exportName: string) {
     pages,
     page: async () => utf8(line),
     exported: file(exportName),
+    collections: new Map(),
   } as never;
 }
 

@@ -233,6 +233,7 @@ const ofTables = <T>(place: (store: TableStore) => Place<T>, value: NoInfer<T>) 
 
 const ofOrders = <T>(place: (store: OrderStore) => Place<T>, ...values: NoInfer<T>[]) =>
   at(({ cursor }) => place(orderStore(cursor, id)), ...values);
+const placesOf = (taken: number) => ({ taken, head: count, tail: count });
 const orderName = { writer: id, tag: tokens };
 const log = { cid, bytes: 2 ** 20 };
 const transition = {
@@ -578,17 +579,9 @@ export const largest: Record<StateKeyKind, readonly Largest[]> = {
   transition: ofTables((store) => store.transition(id, count), transition),
   'tables-due': ofTables((store) => store.due(0), times(dueCountMax, id)),
   'table-bytes': ofTables((store) => store.bytes(), serial),
-  'table-places': ofTables((store) => store.places(), {
-    taken: placeCountMax,
-    head: count,
-    tail: count,
-  }),
+  'table-places': ofTables((store) => store.places(), placesOf(placeCountMax)),
   'table-waiting': ofTables((store) => store.waiting(count), id),
-  'scan-places': ofTables((store) => store.scanPlaces(), {
-    taken: scanPlaceCountMax,
-    head: count,
-    tail: count,
-  }),
+  'scan-places': ofTables((store) => store.scanPlaces(), placesOf(scanPlaceCountMax)),
   'scan-waiting': ofTables((store) => store.scanWaiting(count), id),
   order: ofOrders(
     (store) => store.order(orderName),

@@ -8,7 +8,6 @@ import {
 import { writeWhole } from '../../base/files.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
-import { readTrust } from './read-proof.ts';
 
 export const trustFileOption = {
   kind: 'source',
@@ -20,6 +19,7 @@ export async function readNamedTrust(
   file: string | undefined,
   context: Context,
 ): Promise<Checkpoint> {
+  const { readTrust } = await import('../verify/read-proof.ts');
   const trust = await readTrust(file ?? null, context);
   if (trust?.kind === 'checkpoint') return trust;
   throw usageError('names are kept in a trust file', 'Give yours with --trust FILE.');
