@@ -1,7 +1,7 @@
 /** Runs a machine's step on proved entries, both to answer a read-only call and to verify its proof. */
 import { hex, sameBytes } from '../../protocol/bytes.ts';
 import { tryDecode } from '../../protocol/codec/codec.ts';
-import { accessFailure } from '../../protocol/ledger/machines/delivery.ts';
+import { accessFailure } from '../../protocol/ledger/machines/access.ts';
 import {
   type MachineRecord,
   machineCodec,

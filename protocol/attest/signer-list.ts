@@ -2,8 +2,7 @@
 import { mark } from '../assert.ts';
 import { type Hex, hex, joinBytes, sameBytes, unhex } from '../bytes.ts';
 import type { ChainState } from '../ledger/chain.ts';
-import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
-import type { Genesis, Seat } from '../ledger/genesis.ts';
+import { type Genesis, hasEpochs, type Seat } from '../ledger/genesis.ts';
 import type { Header } from '../ledger/header.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { StateCursor } from '../ledger/state.ts';

@@ -182,6 +182,11 @@ export type Genesis = ShapeOf<typeof genesisShape>;
 /** The canonical encoding of a genesis. */
 export const genesisCodec: Codec<Genesis> = codec('genesis', 1024 * 1024, genesisShape);
 
+/** Whether a network ever changes its seats. */
+export function hasEpochs({ genesis }: { readonly genesis: Genesis }): boolean {
+  return (genesis.epochMs ?? 0) > 0;
+}
+
 /**
  * The id of a network: the digest of its genesis.
  * @see spec/protocol/ledger.md L1

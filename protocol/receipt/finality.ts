@@ -19,10 +19,10 @@ import { tryDecode } from '../codec/codec.ts';
 import type { Digest } from '../crypto/hash.ts';
 import type { CryptoSuite } from '../crypto/suite.ts';
 import { jobId } from '../job/job.ts';
-import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
 import {
   type Genesis,
   genesisCodec,
+  hasEpochs,
   networkId,
   type Seat,
   seatSetHash,

@@ -3,7 +3,7 @@ import { mark, unreachable } from '../assert.ts';
 import { type Hex, hex } from '../bytes.ts';
 import { follows } from '../consensus/chain.ts';
 import type { Digest } from '../crypto/hash.ts';
-import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
+import { hasEpochs } from '../ledger/genesis.ts';
 import { addTo, dropFirst, firstDue, type ReplicaState, type Wanted } from './state.ts';
 import type { SyncRequest } from './wire.ts';
 

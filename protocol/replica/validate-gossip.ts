@@ -23,9 +23,8 @@ import {
 import { plainBytesMax } from '../ledger/accounts/transactions.ts';
 import { type ItemOf, itemsRoot } from '../ledger/block.ts';
 import { inVersion, type LedgerRules } from '../ledger/chain.ts';
-import { hasEpochs } from '../ledger/epochs/epoch-change.ts';
 import { isUpgrade } from '../ledger/epochs/switch.ts';
-import type { Seat } from '../ledger/genesis.ts';
+import { hasEpochs, type Seat } from '../ledger/genesis.ts';
 import { type Header, type Proposal, proposalCodec, proposalMessage } from '../ledger/header.ts';
 import { itemFault, unlessFault } from '../ledger/item-fault.ts';
 import { type Ready, readyCodec, readyMessage } from '../ledger/switch-certificate.ts';

@@ -1,6 +1,6 @@
 /** The read-only routes for machines and entries. Changes go through transactions. */
 import { hex, unhex } from '../../../protocol/bytes.ts';
-import { isRevoked } from '../../../protocol/ledger/machines/delivery.ts';
+import { isRevoked } from '../../../protocol/ledger/machines/access.ts';
 import { waitingAt, waitingCount } from '../../../protocol/ledger/machines/inbox.ts';
 import type { MachineRecord, MachineStore } from '../../../protocol/ledger/machines/store.ts';
 import { turnsOf } from '../../../protocol/ledger/machines/turns.ts';

@@ -1,7 +1,7 @@
 /** Which seats are ready for new rules, as the API shows it. */
 import { hex } from '../../../protocol/bytes.ts';
-import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { signerCountOf } from '../../../protocol/ledger/epochs/switch.ts';
+import { hasEpochs } from '../../../protocol/ledger/genesis.ts';
 import { latestRules } from '../../../protocol/versions.ts';
 import type { ReadinessView } from '../../api-schema/schemas.ts';
 import type { AnwansiNode } from '../runtime/node-interface.ts';

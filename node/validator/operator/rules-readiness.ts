@@ -4,9 +4,8 @@
  * The file is in the data directory. Using a file needs no running node, survives a restart, and lets
  * only the node's owner make the declaration.
  */
-import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
 import { isRequiredUpgrade, isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
-import type { Genesis } from '../../../protocol/ledger/genesis.ts';
+import { type Genesis, hasEpochs } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import {
   defaultRules,

@@ -1,6 +1,6 @@
 /** Logs when a node's seat begins, is renumbered or ends, both in advance and when it happens. */
 
-import { hasEpochs } from '../../../protocol/ledger/epochs/epoch-change.ts';
+import { hasEpochs } from '../../../protocol/ledger/genesis.ts';
 import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { mapGet } from '../../../protocol/merkle/map.ts';
 import type { EpochView } from '../../api-schema/schemas.ts';

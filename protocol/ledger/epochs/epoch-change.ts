@@ -21,18 +21,13 @@ import { versionAt } from '../../versions.ts';
 import { type ChainState, inVersion, type LedgerRules } from '../chain.ts';
 import type { BlockContext } from '../context.ts';
 import { type Epoch, heldEpochCount, type Member } from '../epoch-record.ts';
-import { type Seat, seatSetCodec, seatSetHash } from '../genesis.ts';
+import { hasEpochs, type Seat, seatSetCodec, seatSetHash } from '../genesis.ts';
 import type { JobPlan } from '../job-record.ts';
 import { StateCursor } from '../state.ts';
 import { changeMembers, type MemberChanges, missedViewsMax, unheard } from './members.ts';
 import { expelledKeys } from './motion-store.ts';
 import { pruneMotions } from './motions.ts';
 import { switchedIn } from './switch.ts';
-
-/** Whether a network ever changes its seats. */
-export function hasEpochs({ genesis }: Pick<LedgerRules, 'genesis'>): boolean {
-  return (genesis.epochMs ?? 0) > 0;
-}
 
 /** How many rounds of an epoch's last views are examined. This is more than needed to detect silence. */
 const countedRounds = 8;

@@ -12,6 +12,7 @@ import { quorum } from '../../consensus/seats.ts';
 import { epochMax } from '../../params.ts';
 import { featuresOf, isKnownVersion } from '../../versions.ts';
 import { type ChainState, inVersion, type LedgerRules } from '../chain.ts';
+import { hasEpochs } from '../genesis.ts';
 import type { Header } from '../header.ts';
 import type { StateCursor } from '../state.ts';
 import { readyMessage, readyQuorum, type SwitchCertificate } from '../switch-certificate.ts';
@@ -43,7 +44,7 @@ export function signerCountOf(seats: number, from: number, to: number): number {
 
 /** The term of a child of `parent` that has these rules. */
 export function termOf({ timeMs }: Header, { genesis, epoch }: LedgerRules): number {
-  return genesis.epochMs ? epoch : Math.floor((timeMs - genesis.timeMs) / fixedTermMs);
+  return hasEpochs({ genesis }) ? epoch : Math.floor((timeMs - genesis.timeMs) / fixedTermMs);
 }
 
 /**

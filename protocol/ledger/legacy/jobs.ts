@@ -34,17 +34,12 @@ import { cutLane, laneCut } from '../../sampling/draw.ts';
 import { skippedWaveViews } from '../../sampling/plan.ts';
 import type { LedgerRules } from '../chain.ts';
 import { type BlockContext, leadersSince } from '../context.ts';
-import {
-  type ClosedLane,
-  closedParts,
-  commonLaneRules,
-  type JobPlan,
-  type JobRecord,
-} from '../job-record.ts';
+import { commonLaneRules, type JobPlan, type JobRecord } from '../job-record.ts';
 import { permutation, planJob, waveDrawId } from '../jobs/draw.ts';
 import { type EndedJob, endJob, jobEnd, type LaneEnd, removeLanes } from '../jobs/end.ts';
 import type { OrderStatement } from '../jobs/order.ts';
 import { type StateCursor, type StatePlace, stateKeys } from '../state.ts';
+import { closeLegacyLane } from './closed-lane.ts';
 
 export function legacyLaneEntry(
   cursor: StateCursor,
@@ -233,16 +228,6 @@ function paidWork(
     const fuel = legacyLaneFuel(lane, rulesOfLegacyLane(record, rules, place));
     return paidLegacySlots(lane).map(({ seat }) => ({ seat, fuel }));
   });
-}
-
-/**
- * What the record keeps of a lane.
- * @see spec/protocol/ledger.md L39
- */
-export function closeLegacyLane(lane: LegacyLane): ClosedLane {
-  mark('L39');
-  const claim = lane.accepted === null ? null : lane.claims[lane.accepted]!;
-  return { outcome: lane.outcome, claim, ...closedParts(lane) };
 }
 
 /**

@@ -11,9 +11,9 @@ import type { BlockContext } from '../context.ts';
 import { planOf } from '../jobs/draw.ts';
 import type { EndedJob } from '../jobs/end.ts';
 import { openJob } from '../jobs/order.ts';
+import { failureOf } from '../machines/access.ts';
 import { drawRandom, isOldFor, sendHeld } from '../machines/answers.ts';
 import { endComputation, orderComputation } from '../machines/compute.ts';
-import { failureOf } from '../machines/delivery.ts';
 import { inTurnOrder } from '../machines/inbox.ts';
 import {
   applyOutcome,

@@ -8,8 +8,8 @@ import { jobEscrow, openJob } from '../jobs/order.ts';
 import { enqueue } from '../tasks/queue.ts';
 import type { ComputeTask } from '../tasks/store.ts';
 import { computeLossExponent, finishing, taskJob } from '../tasks/task.ts';
+import { failureOf } from './access.ts';
 import { sendHeld } from './answers.ts';
-import { failureOf } from './delivery.ts';
 import type { MachineLedger } from './store.ts';
 
 export function orderComputation(

@@ -1,22 +1,22 @@
 /** Applies updates, and delivers their batches or returns them to their senders. */
 import { mark } from '../../assert.ts';
 import { minBigInt, total } from '../../big-integers.ts';
-import { hex, sameBytes } from '../../bytes.ts';
+import { hex } from '../../bytes.ts';
 import type { BuiltInName } from '../../crypto/built-in-addresses.ts';
-import { allows, builtInAt, publicContext } from '../../machine/capability.ts';
+import { builtInAt } from '../../machine/capability.ts';
 import { Unexpected } from '../../machine/json.ts';
 import { accountFor, depositOf, type Received, reserveOf } from '../../machine/update.ts';
 import {
   type Batch,
   type Capability,
   jsonValue,
-  type Message,
   type OwnedEntry,
   plainMessage,
   type Update,
 } from '../../machine/value.ts';
 import { type Cid, formatCid } from '../../merkle/cid.ts';
 import { enqueue } from '../tasks/queue.ts';
+import { accessFailure, failureOf, isRevoked } from './access.ts';
 import { builtIns, Declined } from './built-in.ts';
 import { addWaiting, hasPlaceFor, inTurnOrder, waitingCount } from './inbox.ts';
 import {
@@ -63,43 +63,6 @@ export function deliver(ledger: MachineLedger, batch: Batch, evicts = true): voi
   else if (ledger.machine(target).get() === null) toAccount(ledger, target, batch);
   else if (ledger.rules.features.sharedLanes) toInbox(ledger, target, batch);
   else toLegacyInbox(ledger, target, batch, evicts);
-}
-
-/** @param detail - Stored in the state, so its wording is sealed (test/compatibility/sealed-strings.test.ts). */
-export function failureOf(code: string, detail = '', at = 0): BatchFailure {
-  return { code, detail, at };
-}
-
-export function isRevoked(
-  { revoked }: Pick<MachineLedger, 'revoked'>,
-  { links }: Capability,
-): boolean {
-  return links.some(({ maker, tag }) => revoked(maker, tag).get() !== null);
-}
-
-/** Why a batch may not reach its target now, or null. @see spec/protocol/machine.md U15 */
-export function accessFailure(
-  ledger: Pick<MachineLedger, 'machine' | 'revoked' | 'timeMs'>,
-  { messages, upgrade }: Batch,
-): BatchFailure | null {
-  mark('U15');
-  const machine = ledger.machine(messages[0]!.to.to).get();
-  const codeOf = ({ to, method, value }: Message): string | null => {
-    // A machine trusts the context of its own capabilities, including those inside a value.
-    const shown = [to, ...value.capabilities.filter((one) => machine && sameBytes(one.to, to.to))];
-    if (shown.some((one) => isRevoked(ledger, one))) return 'CAPABILITY_REVOKED';
-    if (shown.some(({ expiresMs }) => expiresMs !== null && expiresMs < ledger.timeMs))
-      return 'CAPABILITY_EXPIRED';
-    if (machine?.isDeleted) return 'MACHINE_DELETED';
-    const isClosed = to.context === publicContext && machine?.published.includes(method) === false;
-    if (isClosed || !allows(to, method)) return 'MESSAGE_METHOD';
-    return machine?.suspended && upgrade === null ? 'MACHINE_SUSPENDED' : null;
-  };
-  for (const [at, message] of messages.entries()) {
-    const code = codeOf(message);
-    if (code !== null) return failureOf(code, '', at);
-  }
-  return null;
 }
 
 /**

@@ -1,7 +1,8 @@
 /** Ends batches whose handling hit a bug, so that the same bug is not triggered repeatedly. */
 import { total } from '../../big-integers.ts';
 import { jobFaultCode, survives } from '../item-fault.ts';
-import { failureOf, giveBack } from './delivery.ts';
+import { failureOf } from './access.ts';
+import { giveBack } from './delivery.ts';
 import { removeWaiting } from './inbox.ts';
 import { becomeIdle } from './outcome.ts';
 import { changeMachine, type MachineLedger, takeBatch } from './store.ts';

@@ -9,7 +9,8 @@ import { batchFuelMax } from '../../params.ts';
 import { logAdmin } from '../events.ts';
 import { enqueue } from '../tasks/queue.ts';
 import type { TurnTask } from '../tasks/store.ts';
-import { accessFailure, applyUpdate, failureOf, giveBack } from './delivery.ts';
+import { accessFailure, failureOf } from './access.ts';
+import { applyUpdate, giveBack } from './delivery.ts';
 import { waitingCount } from './inbox.ts';
 import {
   type BatchFailure,

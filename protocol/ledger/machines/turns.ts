@@ -47,7 +47,7 @@ import { planOf } from '../jobs/draw.ts';
 import { openJob } from '../jobs/order.ts';
 import type { SharedTask, TurnTask } from '../tasks/store.ts';
 import { batchMs, taskJob, turnLossExponent } from '../tasks/task.ts';
-import { failureOf } from './delivery.ts';
+import { failureOf } from './access.ts';
 import { failAtFault } from './faults.ts';
 import { inTurnOrder, removeWaiting, waitingAt, waitingCount } from './inbox.ts';
 import {

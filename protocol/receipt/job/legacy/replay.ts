@@ -12,7 +12,7 @@ import {
 } from '../../../lane/legacy/phases.ts';
 import { awaitsDraw } from '../../../lane/phases.ts';
 import { type ClosedLane, commonLaneRules } from '../../../ledger/job-record.ts';
-import { closeLegacyLane } from '../../../ledger/legacy/jobs.ts';
+import { closeLegacyLane } from '../../../ledger/legacy/closed-lane.ts';
 import {
   eventHeights,
   type LaneAuditor,

@@ -50,7 +50,7 @@ test.each([
   [
     'no right comes from nowhere',
     programs,
-    'ledger/machines/delivery.ts',
+    'ledger/machines/access.ts',
     ' || !allows(to, method)',
     '',
   ] as const,
