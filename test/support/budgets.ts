@@ -10,7 +10,7 @@ export const budgets = {
     verifier: 63_200,
     auditPage: 62_300,
     sandbox: 10_950,
-    validator: 84_800,
+    validator: 83_500,
     attestationProcess: 62_600,
   },
   /** What a browser downloads. */

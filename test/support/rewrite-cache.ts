@@ -7,8 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { codeVersion } from '../../node/base/cache/cache.ts';
 import { folderMemo } from '../../node/base/cache/entries.ts';
-import type { Memo } from '../../node/base/cache/memo.ts';
-import { rewrittenKind } from '../../node/sandbox/executor/rewrite.ts';
+import { type Memo, rewrittenKind } from '../../node/base/cache/memo.ts';
 
 /** Vitest calls this before it starts the workers, and calls the result when they have ended. */
 export function setup(): () => void {

@@ -11,6 +11,9 @@ export type Memo = {
   readonly write: (kind: string, key: CacheKey, content: Uint8Array) => void;
 };
 
+/** The kind of the entries that hold rewritten programs: the only ones that a sandbox may read. */
+export const rewrittenKind = 'rewritten';
+
 let memo: Memo | undefined;
 
 export function installMemo(installed: Memo | undefined): void {

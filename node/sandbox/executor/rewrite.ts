@@ -16,9 +16,8 @@ import { type Instrumented, instrument } from '../../../protocol/wasm/instrument
 import { limitsOfRewriter } from '../../../protocol/wasm/limits.ts';
 import { type ImportRule, parseModule } from '../../../protocol/wasm/parse.ts';
 import { Writer } from '../../../protocol/wasm/writer.ts';
-import { type CacheKey, currentMemo } from '../../base/cache/memo.ts';
+import { type CacheKey, currentMemo, rewrittenKind } from '../../base/cache/memo.ts';
 
-export const rewrittenKind = 'rewritten';
 /** A smaller program is rewritten in a few milliseconds. */
 const cachedBytesMin = 16_384;
 const dataSection = 11;

@@ -6,9 +6,8 @@ import { cpus, hostname } from 'node:os';
 import { basename, dirname, extname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { currentMemo, rememberedJson } from '../../base/cache/memo.ts';
+import { currentMemo, rememberedJson, rewrittenKind } from '../../base/cache/memo.ts';
 import { openFilesFolder } from './inherited-files.ts';
-import { rewrittenKind } from './rewrite.ts';
 
 /** Maximum private memory of a child, in bytes: many times the 256 MiB of a program. */
 const dataBytesMax = 3 * 1024 ** 3;
