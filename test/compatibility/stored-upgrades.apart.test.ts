@@ -11,6 +11,8 @@ import { useFixture } from '../support/released/stored-fixture.ts';
 import { until } from '../support/until.ts';
 
 const yearMs = 365 * 86_400_000;
+/** These networks were stored with tables only. */
+const withoutJobs = ['release-0.5', 'release-0.6', 'release-0.7'];
 const statusAt = (url: string) => createClient({ url }).status();
 
 /** Resumes a network, and waits until it has rules 8 and its chain time has jumped. */
@@ -67,7 +69,7 @@ describe.each([
     const lost = jobs.filter(({ state }) => state !== 'settled' && state !== 'failed');
     expect(lost.map(({ reason }) => reason.code)).not.toContain('JOB_OUT_OF_WAVES');
     const settled = jobs.filter(({ state }) => state === 'settled');
-    expect(settled.length).toBeGreaterThan(1);
+    expect(settled.length > 1).toBe(!withoutJobs.includes(name));
     for (const [at, { id }] of [settled[0]!, settled.at(-1)!].entries()) {
       await run(`job receipt ${id} --out ${at}.receipt ${online}`);
       expect(await run(`verify ${at}.receipt --trust ${folder}/trust.json`)).toMatchObject({
