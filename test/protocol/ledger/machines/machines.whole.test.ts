@@ -44,7 +44,8 @@ test('rules 2 reject updates and long transactions', () => {
 });
 
 test.each([
-  [2, 'reject'],
+  // The sender may have seen a switch, which is now possible without epochs (F44).
+  [2, 'ignore'],
   [3, 'accept'],
 ])('gossip under rules %i must %s messages that only machines need', (version, verdict) => {
   const world = hiddenWorld(4, 1, { version });
