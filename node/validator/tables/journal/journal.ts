@@ -155,7 +155,7 @@ export type TableJournalOptions = {
   readonly bytesMax: number;
   /** An archive ignores `bytesMax`, and keeps all but its batches forever. */
   readonly isArchive?: boolean | undefined;
-  /** The retention time of uploaded batches, if there is one. */
+  /** The running time for which uploaded batches are kept, if it is limited. */
   readonly batchMs?: number | undefined;
   readonly skippedWithin?: SkippedWithin;
   readonly blobs: Pick<Blobs, 'claim' | 'release' | 'size'>;
@@ -431,8 +431,10 @@ function journalRemover(store: JournalStore) {
     }
   };
   const expire = async (timeMs: number): Promise<void> => {
-    const keptMs = isArchive ? Infinity : journalMs + (store.skippedWithin?.(journalMs) ?? 0);
-    batchesSinceMs = timeMs - Math.min(store.batchMs ?? Infinity, keptMs);
+    const chainMsOf = (runningMs: number): number =>
+      runningMs + (store.skippedWithin?.(runningMs) ?? 0);
+    const keptMs = chainMsOf(isArchive ? Infinity : journalMs);
+    batchesSinceMs = timeMs - Math.min(chainMsOf(store.batchMs ?? Infinity), keptMs);
     for (const table of summaries.keys()) {
       if (!isArchive) await removeBefore(table, 'orders', timeMs - keptMs);
       if (!isArchive) await removeBefore(table, 'record', timeMs - keptMs);
