@@ -38,12 +38,7 @@ export const webPackage = {
   },
 };
 
-const bondsPackage = {
-  ...definitionPackage,
-  scripts: { ...definitionPackage.scripts, dev: 'anwansi dev --program . --rules 8' },
-};
-
-const packages = { table: definitionPackage, web: webPackage, bonds: bondsPackage };
+const packages = { table: definitionPackage, web: webPackage, bonds: definitionPackage };
 
 export function isDefinitionTemplate(template: string): template is keyof typeof packages {
   return Object.hasOwn(packages, template);

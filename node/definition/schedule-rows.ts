@@ -19,8 +19,7 @@ export const isCallId = (id: unknown): id is string =>
   typeof id === 'string' && /^\d{16} [\da-f]{16}$/.test(id);
 
 export function writeScheduleRow({ rows, runtime }: RunningCall, key: string, row: unknown): void {
-  const advice = 'start a development network with --rules 8';
-  demand(runtime.openSchedule(), `the schedule needs rules 8 and the separator /: ${advice}`);
+  demand(runtime.openSchedule(), 'the schedule needs rules 8 and the separator /');
   rows.set(key, row);
 }
 

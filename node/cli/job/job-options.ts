@@ -1,6 +1,6 @@
 /** The options that `run`, `sql` and `exec` share, and the ways in which they get a network. */
 import { spareCountMax } from '../../../protocol/params.ts';
-import { defaultRules, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, latestRules, oldestLiveRules } from '../../../protocol/versions.ts';
 import {
   defaultFeeFactor,
   defaultLoss,
@@ -111,7 +111,7 @@ export const jobOptions = {
   rules: {
     kind: 'integer',
     placeholder: 'N',
-    describe: `Protocol version of an embedded network, ${defaultRules} or later. Default: ${defaultRules}.`,
+    describe: `Protocol version of an embedded network, ${oldestLiveRules} or later. Default: ${defaultRules}.`,
     min: 1,
     max: latestRules(),
   },

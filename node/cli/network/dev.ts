@@ -8,7 +8,7 @@ import { hex, utf8 } from '../../../protocol/bytes.ts';
 import { sha256 } from '../../../protocol/crypto/hash.ts';
 import { hasEpochs, networkId } from '../../../protocol/ledger/genesis.ts';
 import { devEpochMs } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { defaultRules, latestRules } from '../../../protocol/versions.ts';
+import { defaultRules, latestRules, oldestLiveRules } from '../../../protocol/versions.ts';
 import type { Status } from '../../api-schema/schemas.ts';
 import { fired, poll } from '../../base/async.ts';
 import { defaultHost, defaultPorts, defaultSeatCount } from '../../base/defaults.ts';
@@ -74,7 +74,7 @@ export const dev = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Protocol version, ${defaultRules} or later for a new network. Default: ${defaultRules}, or that of the existing network.`,
+      describe: `Protocol version, ${oldestLiveRules} or later for a new network. Default: ${defaultRules}, or that of the existing network.`,
       min: 1,
       max: latestRules(),
     },
@@ -169,7 +169,7 @@ export const dev = defineCommand({
     if (values.upgrade) {
       await upgradeDevNetwork(layout);
       output.note(
-        `the network gets rules ${defaultRules} with its next epoch, unless it has them already: see \`anwansi node rules\``,
+        `the network gets rules ${defaultRules} by its next epoch, unless it has them already: see \`anwansi node rules\``,
       );
     }
     output.note(

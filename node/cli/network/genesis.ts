@@ -13,7 +13,13 @@ import {
   networkId,
 } from '../../../protocol/ledger/genesis.ts';
 import { allTableBytesMax } from '../../../protocol/params.ts';
-import { defaultRules, isReleasedVersion, latestRules } from '../../../protocol/versions.ts';
+import {
+  defaultRules,
+  featuresOf,
+  isReleasedVersion,
+  latestRules,
+  oldestLiveRules,
+} from '../../../protocol/versions.ts';
 import { daysText, spaceText } from '../../api-schema/table-space-text.ts';
 import { checkNewNetworkRules } from '../../base/new-network-rules.ts';
 import { byteCount, instantMs, wholeNumber } from '../../base/printed-values.ts';
@@ -25,8 +31,6 @@ import { usageError } from '../frame/error.ts';
 import { parseEpoch } from '../frame/options.ts';
 import { checkAbsent, checkTarget, writeNew, writeTarget } from '../frame/write-files.ts';
 
-/** The only version of the rules that accepts jobs from anyone without a fee. */
-const freeRules = 1;
 const defaultEpoch = '1d';
 /** The most that a genesis allows. The members of a closed network are known, so disks can be the limit. */
 const closedTableBytes = 2 ** 50;
@@ -71,7 +75,7 @@ export const genesisNew = defineCommand({
     rules: {
       kind: 'integer',
       placeholder: 'N',
-      describe: `Protocol version, ${defaultRules} or later (default: ${defaultRules}; with --contracts none and no --account, ${freeRules}).`,
+      describe: `Protocol version, ${oldestLiveRules} or later (default: ${defaultRules}).`,
       min: 1,
       max: latestRules(),
     },
@@ -148,13 +152,13 @@ export const genesisNew = defineCommand({
     );
     const isFree =
       values.contracts === 'none' && values.account.every((one) => /=[0,]+$/.test(one));
-    const rules = values.rules ?? (isFree ? freeRules : defaultRules);
+    const rules = values.rules ?? defaultRules;
     if (!isReleasedVersion(rules))
       throw usageError(
         `rules ${rules} are not released, so only a development network can have them`,
         `Leave out --rules, or run \`anwansi dev --rules ${rules}\`.`,
       );
-    if (!isFree || rules !== freeRules) checkNewNetworkRules(rules);
+    checkNewNetworkRules(rules);
     if (isFree) checkFreeNetwork(rules, values);
     const leastFee =
       values.leastFee === undefined ? undefined : readTokens('--least-fee', values.leastFee);
@@ -210,7 +214,7 @@ export const genesisNew = defineCommand({
         ? 'only validators and their guests can connect, and each of them can read all data'
         : 'anyone who can connect to a node can read all inputs, results and tables',
     );
-    if (isFree) output.note('anyone can submit jobs for free (protocol version 1)');
+    if (isFree) output.note('anyone can submit jobs for free');
     if (admits) for (const note of admissionNotes(genesis)) output.note(note);
     else if ('epochMs' in epochs)
       output.note(
@@ -244,7 +248,7 @@ type TokenValues = {
 /** Refuses what a network without any tokens cannot have. @throws CliError USAGE */
 function checkFreeNetwork(rules: number, { leastFee, tableBytes }: TokenValues): void {
   const hint = 'List each submitter with --account KEY=1';
-  if (rules !== freeRules)
+  if (!featuresOf(rules).freeNetworks)
     throw usageError(
       `nobody could submit jobs: with rules ${rules} and --contracts none, only accounts with tokens can`,
       `${hint}, or leave out --rules.`,
