@@ -26,7 +26,19 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   limits: ['protocol/ledger/epochs/limit-motions.ts', 'protocol/ledger/limits.ts'],
   resets: ['node/sandbox/executor/instance-reset.ts', 'node/sandbox/executor/write-marks.ts'],
   jumps: ['protocol/ledger/time-jump.ts'],
+  scans: ['protocol/table/schedule'],
+  schedule: [
+    'protocol/ledger/tables/schedule.ts',
+    'protocol/ledger/tables/schedule-store.ts',
+    'protocol/ledger/tables/scans.ts',
+  ],
+  upgrades: ['protocol/ledger/epochs/switch.ts'],
 };
+
+const scheduleTests = [
+  'test/protocol/table/scan.test.ts',
+  'test/protocol/ledger/tables/schedule.test.ts',
+];
 
 const certificateTests = [
   'test/protocol/lane/assemble.test.ts',
@@ -55,6 +67,9 @@ const ownTests: Readonly<Record<string, readonly string[]>> = {
   'node/sandbox/executor/instance-reset.ts': resetTests,
   'node/sandbox/executor/write-marks.ts': resetTests,
   'protocol/ledger/time-jump.ts': ['test/protocol/ledger/time-jump.test.ts'],
+  'protocol/ledger/epochs/switch.ts': ['test/protocol/ledger/epochs/any-block-switch.test.ts'],
+  'protocol/table/schedule/': scheduleTests,
+  'protocol/ledger/tables/sc': scheduleTests,
 };
 
 export function sourceFiles(path: string): readonly string[] {

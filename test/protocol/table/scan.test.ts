@@ -157,7 +157,9 @@ test.each([
     holdings(3, () => ({ bank: 'a', units: 1 })),
     ranges,
   );
-  expect([scan.whole().failure.cause, scan.calls.size]).toEqual(['invalid', 0]);
+  // The reason is part of consensus.
+  const reason = 'a scan needs valid ranges, with rows for at most 16384 slices';
+  expect([scan.whole().failure, scan.calls.size]).toEqual([{ cause: 'invalid', reason }, 0]);
 });
 
 test.each([

@@ -217,7 +217,11 @@ describe('a scheduled call', () => {
     t.drain();
     const rows = t.rows();
     expect([...rows.keys()].filter((key) => key[0] === '_')).toHaveLength(3);
-    expect(rows.get('_failed/0')).toMatchObject({ key: '$schedule', cause: 'invalid' });
+    expect(rows.get('_failed/0')).toMatchObject({
+      key: '$schedule',
+      cause: 'invalid',
+      reason: 'the row is not a call, or is too long',
+    });
     expect(rows.get(`_failed/${callId(1, 'a')}`)).toMatchObject({ key: 'count', cause: 'trapped' });
     expect(rows.get(`_failed/${callId(2, 'b')}`)).toEqual({
       key: 'count',

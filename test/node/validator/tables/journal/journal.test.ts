@@ -38,7 +38,7 @@ const entry = (number: number, isUpload = false) => ({
 
 const orders = [{ value: receipt, mapProof: { bitmap: receipt, siblings: [], other: null } }];
 
-async function newJournal(batchMs?: number, isArchive = false) {
+async function newJournal(batchMs?: number, isArchive = false, skippedMs = 0) {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-journal-'));
   const claims = new Map<string, number>();
   const count = (by: number) => (cid: Uint8Array) =>
@@ -48,6 +48,7 @@ async function newJournal(batchMs?: number, isArchive = false) {
       directory,
       bytesMax: 100_000,
       batchMs,
+      skippedWithin: () => skippedMs,
       isArchive,
       blobs: { claim: count(1), release: count(-1), size: async () => 1 },
     });
@@ -127,6 +128,18 @@ test.each(removals)(
       receipt,
       inputOf(1),
     ]);
+  },
+);
+
+test.each([false, true])(
+  'a jump of chain time expires no batch; archive: %s',
+  async (isArchive) => {
+    const { journal } = await newJournal(1_000, isArchive, 50_000);
+    await journal.add(quiet, entry(0, true));
+    await journal.expire(51_000);
+    expect(await journal.input(quiet, 0)).toEqual(inputOf(0));
+    await journal.expire(51_002);
+    expect(await journal.input(quiet, 0)).toBeNull();
   },
 );
 
