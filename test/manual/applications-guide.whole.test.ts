@@ -57,7 +57,7 @@ test('payments and a bulk operation are split as the tutorial shows, and the rec
 test('a row and a job are verified, but not with a changed input', async () => {
   const page = 'docs/start/verify-a-receipt.md';
   expect(await terminal.follow(page)).toBe(3);
-  expect(terminal.find('verify jonas.statement').out).toContain('"cents":33');
+  expect(terminal.find('verify jonas.proof').out).toContain('"cents":33');
   const { text, out } = terminal.find('verify invoices.receipt');
   expect(out).toMatch(/^input +the same as/m);
   terminal.save('invoices.csv', 'customer,amount\nama,121\njonas,80\n');

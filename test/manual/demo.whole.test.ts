@@ -35,5 +35,6 @@ test('payments have several parts on several lanes, which neither faulty validat
   expect(out).toContain(`{"cents":${10_000 - 30 * groups}}: VERIFIED`);
   expect(out).toMatch(/one byte changed: REFUTED/);
   expect(out).toMatch(/2,400 accounts, in 4 parts/);
+  expect(out).toContain('a scan of 2,400 accounts, in 3 parts: 24,000,000 cents');
   expect(out).toMatch(/2012 to 2015: 1226, 828, 1233, 1139 mm\n.*1270607/);
 });

@@ -2,7 +2,7 @@
 // Method: run its blocks in a shell, against one development network.
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, expect, test } from 'vitest';
 import { packageRoot } from '../support/cli/anwansi-process.ts';
 import { codeBlock } from '../support/manual/page.ts';
 import { Terminal } from '../support/manual/terminal.ts';
@@ -10,10 +10,11 @@ import { Terminal } from '../support/manual/terminal.ts';
 const terminal = new Terminal();
 terminal.install('valibot');
 afterAll(terminal.close);
-beforeAll(() => terminal.startDev('--nodes 4'));
 
-test('the ledger of the README runs', () =>
-  terminal.paste(codeBlock('README.md', 'sh', 'table create')));
+test('the ledger of the README runs', async () => {
+  for (const part of ['program new', 'table call'])
+    await terminal.paste(codeBlock('README.md', 'sh', part));
+});
 
 test('an audit verifies with both programs after an upgrade', async () => {
   symlinkSync(join(packageRoot, 'programs'), terminal.at('programs'));

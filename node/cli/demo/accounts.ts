@@ -1,4 +1,4 @@
-/** What the two tables of the demo have in common. */
+/** What the tables of the demo have in common. */
 
 import { defaultLossExponent } from '../../base/defaults.ts';
 

@@ -2,9 +2,9 @@
  * The command `demo`: shows on one screen how a state transition is split, signed and aggregated.
  *
  * It starts an embedded network in which one validator reports wrong results. `transition.ts` applies a
- * bulk batch to a table, while `jobs.ts` runs three stateless jobs. Then another validator stops, and
- * `payments.ts` runs a group of transactions. `check.ts` verifies their proofs and receipts offline. This
- * file prints what they recorded.
+ * bulk batch to a table, while `scan.ts` adds up another and `jobs.ts` runs three stateless jobs. Then
+ * another validator stops, and `payments.ts` runs a group of transactions. `check.ts` verifies their proofs
+ * and receipts offline. This file prints what they recorded.
  */
 
 import type { JobSplit } from '../../client/split/shapes.ts';
@@ -13,6 +13,7 @@ import { startProgress } from '../frame/output.ts';
 import { developmentCaveat } from '../job/print-summary.ts';
 import type { DemoResults } from './jobs.ts';
 import type { DemoPayments } from './payments.ts';
+import type { DemoScan } from './scan.ts';
 import type { DemoTransition } from './transition.ts';
 
 /** Six seats make three lanes of two, so both faulty seats are always drawn. */
@@ -26,12 +27,16 @@ export const demo = defineCommand({
   name: 'demo',
   summary: 'Split payments among validators, outvote a liar, and verify the result.',
   examples: [
-    ['anwansi demo', 'Start six validators, and run payments, a bulk batch and three jobs.'],
+    [
+      'anwansi demo',
+      'Start six validators, and run payments, a bulk batch, a scan and three jobs.',
+    ],
   ],
   run: async (context) => {
     const { embeddedConnection, startNetwork } = await import('../job/embedded-network.ts');
     const { primesBelow, runJobs } = await import('./jobs.ts');
     const { preparePayments } = await import('./payments.ts');
+    const { runScan } = await import('./scan.ts');
     const { runTransition } = await import('./transition.ts');
     const { splitLines } = await import('../table/split-lines.ts');
     const { output } = context;
@@ -51,9 +56,10 @@ export const demo = defineCommand({
       context,
     );
     const connection = await embeddedConnection(network, context);
-    const [pay, transition, results] = await Promise.all([
+    const [pay, transition, scan, results] = await Promise.all([
       preparePayments(connection, context),
       runTransition(connection, context),
+      runScan(connection, context),
       runJobs(connection, withoutProgress(context)),
     ]);
     // Only now, because the lanes of a stateless job wait for every drawn validator.
@@ -62,10 +68,10 @@ export const demo = defineCommand({
     const payments = await pay();
     const lines = [
       ...paymentLines(payments, splitLines(payments.split, conflictLines)),
-      ...otherLines(transition, results, primesBelow),
+      ...otherLines(transition, scan, results, primesBelow),
     ];
     const { primes, words } = results;
-    output.result({ primes, words, transition, payments }, lines.join('\n'));
+    output.result({ primes, words, transition, scan, payments }, lines.join('\n'));
     output.note(developmentCaveat);
   },
 });
@@ -99,13 +105,15 @@ function conflictLines({ profile }: JobSplit): readonly string[] {
 
 function otherLines(
   { accounts, lanes }: DemoTransition,
+  scan: DemoScan,
   { rain, primes, words }: DemoResults,
   primesBelow: number,
 ): readonly string[] {
   const partCount = lanes.flatMap(({ parts }) => parts).length;
   return [
-    'Bulk operations and jobs are split too. These were also verified offline:',
+    'Bulk operations, scans and jobs are split too. These were also verified offline:',
     `  interest on ${accounts.toLocaleString('en')} accounts, in ${partCount} parts that merge in any order`,
+    `  a scan of ${scan.accounts.toLocaleString('en')} accounts, in ${scan.parts} parts: ${scan.cents.toLocaleString('en')} cents in all`,
     `  SQL, Seattle's rain (NOAA), ${rain[0]?.[0]} to ${rain.at(-1)?.[0]}: ${rain.map(([, mm]) => mm).join(', ')} mm`,
     `  primes below ${primesBelow}: ${primes}; words in the specification: ${words}`,
   ];

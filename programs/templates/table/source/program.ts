@@ -67,6 +67,13 @@ export default defineTable(data, {
     },
   }),
 
+  report: data.scan(v.object({ branch: Name }), {
+    allow: ({ db, writer }) => writer === db.settings.get().operator,
+    over: ({ branch }) => ({ rows: 'accounts', index: 'byBranch', group: branch }),
+    map: ({ row, total }) => total.add('cents', row.cents),
+    finish: (_, { totals }) => ({ cents: Number(totals.get('cents') ?? 0n) }),
+  }),
+
   importAccounts: data.import({
     into: 'accounts',
     allow: ({ writer, settings }) => writer === settings.operator,

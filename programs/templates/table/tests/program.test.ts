@@ -25,6 +25,7 @@ test('the deposits of a large branch are added up', async () => {
   const value = { branch: 'west', cents: 2 };
   await bank.importAccounts(Array.from({ length: 1_100 }, (_, at) => ({ id: `a${at}`, value })));
   expect((await bank.deposits({ branch: 'west' })).value).toEqual({ cents: 2_200 });
+  expect(await bank.report({ branch: 'west' })).toEqual({ cents: 2_200 });
 });
 
 test('a payment to the same account creates no money', async () => {
@@ -42,11 +43,12 @@ test.each([
   expect((await bank.$rows.accounts.get('ama')).value?.cents).toBe(100);
 });
 
-test('a stranger cannot pay, change the settings or add interest', async () => {
+test('a stranger cannot pay, change the settings, add interest or scan', async () => {
   const stranger = (await openBank()).$as('stranger');
   await expect(stranger.pay(payment)).rejects.toThrow('forbidden');
   await expect(stranger.setSettings({ percent: 99 })).rejects.toThrow('forbidden');
   await expect(stranger.addInterest({ year: 2027 })).rejects.toThrow('not-allowed');
+  await expect(stranger.report({ branch: 'north' })).rejects.toThrow('not-allowed');
 });
 
 test('interest is added once a year', async () => {
