@@ -155,7 +155,7 @@ const quorum: ScanSection = async (effort, cleanup) => {
 
 /** The goal is a ratio of 2.5. With the adversary `quorum`, a scan has one lane. */
 const capped: ScanSection = async (effort, cleanup) => {
-  const network = await openProbedNetwork({ ...cappedSix, rules: 8 }, cleanup);
+  const network = await openProbedNetwork(cappedSix, cleanup);
   const open = openerAt(network.site.url, cleanup);
   const tables = {
     'three lanes': await openCoupon(open, { name: 'default', holdings }),

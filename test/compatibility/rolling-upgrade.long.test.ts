@@ -1,11 +1,11 @@
 // Goal: a loaded network of release 0.8.0 (commit c1689eb6) upgrades node by node, without a lost or repeated
 // payment. The library, commands, mirror and Python client of each release work with the nodes of the other.
-// Meanwhile, the network switches from rules 6 to 7 with open jobs and a bulk batch, and converts a table.
-// Method: the sources of that release are taken from git. Four validator processes run. The switch happens while
-// two of them are upgraded, so that every quorum needs both releases under both rules. Back ends pay throughout.
+// Under rules 7, it then switches to rules 8 with open jobs and a bulk batch, converts a table, and runs a scan.
+// Under rules 6, it goes on with two upgraded validators, and switches by itself with the third.
+// Method: the sources of that release are taken from git. Four validator processes run, and back ends pay throughout.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -14,7 +14,6 @@ import * as current from '../../node/client/index.ts';
 import manifest from '../../package.json' with { type: 'json' };
 import definition from '../../programs/templates/table/source/program.ts';
 import { newPlace, packageRoot } from '../support/cli/anwansi-process.ts';
-import { isLong } from '../support/effort.ts';
 import { founders } from '../support/nodes/consortium.ts';
 import { pythonDriver, pythonPackageEnvironment, pythonPath } from '../support/python-client.ts';
 import { commandLine } from '../support/released/command-line.ts';
@@ -111,7 +110,7 @@ const despiteLoad = <T>(write: () => Promise<T>): Promise<T> =>
   });
 
 /** Four validators of 0.8, and a table that 0.8 has built from its template. */
-async function startReleasedShop() {
+async function startReleasedShop(rules: number) {
   const checkout = newPlace();
   onTestFinished(checkout.remove, 60_000);
   installCommit(commit, checkout.directory);
@@ -122,7 +121,7 @@ async function startReleasedShop() {
   await old.offline('program new shop --template table');
   old.link();
   await old.offline('program build shop');
-  await network.foundWithRules(6, '--epoch 20s');
+  await network.foundWithRules(rules, '--epoch 20s');
   await Promise.all(founders.map((name) => network.start(name, { script: old.script })));
   await network.advances(...founders);
   const urls = founders.map((name) => network.client(name).url);
@@ -175,51 +174,67 @@ async function expectClientsWork(
     expect.soft(await verifier.verify(file), file).toEqual([0, 0]);
 }
 
-const versionsFile = new URL('../../protocol/versions.ts', import.meta.url).href;
-const forgetRules7 = `(await import(${JSON.stringify(versionsFile)})).rulesVersions.length = 6`;
-/** Node options for a release that knows only rules 1 to 6. */
-const withoutRules7 = ['--import', `data:text/javascript,${encodeURIComponent(forgetRules7)}`];
+/** A back end that is restarted with the current release, and then repeats its open payment with the same id. */
+function upgradedAt(upgrade: AbortSignal, before: Payer, after: Payer): Payer {
+  const restarted = once(upgrade, 'abort').then(() => 'restarted');
+  return async (payment) => {
+    const outcome = upgrade.aborted
+      ? 'restarted'
+      : await Promise.race([before(payment), restarted]);
+    return outcome === 'restarted' ? after(payment) : outcome;
+  };
+}
+
+async function installRelease(network: Network, name: string): Promise<void> {
+  await timed(`${name} is upgraded`, async () => {
+    expect((await network.status(name)).software).toContain('0.8.0');
+    await network.start(name);
+    expect((await network.status(name)).software).toContain(manifest.version);
+    await network.awaitProposal(name);
+  });
+}
 
 // A shallow clone lacks the release.
 const withRelease = test.skipIf(!hasCommit(commit) || pythonPath === undefined);
 
 withRelease('a network of 0.8 upgrades and switches its rules under load', async () => {
-  const { network, urls, old, upgraded } = await timed('0.8 runs', startReleasedShop);
-  const { path, status } = network;
+  const { network, urls, old, upgraded } = await timed('0.8 runs', () => startReleasedShop(7));
+  const { path } = network;
   const [first, second, , last] = urls as [string, string, string, string];
   const payments = newShopPayments();
   const { program, version: since } = await old.run(`table status ${table}`, first);
   await old.run(`table audit ${table} --since ${since - 1} --save before.audit`, first);
   const oldMirror = old.start(mirror, second);
   const upgradedShop = await upgraded.open(urls.toReversed());
+  const [library, python] = [payerOf(upgradedShop), upgraded.pythonPayer(urls.toReversed())];
+  const clients = new AbortController();
   const stream = payments.keepPaying({
-    'library of 0.8': payerOf(await old.open(urls)),
-    'Python of 0.8': old.pythonPayer(urls),
-    'current library': payerOf(upgradedShop),
-    'current Python': upgraded.pythonPayer(urls.toReversed()),
+    'library of 0.8': upgradedAt(clients.signal, payerOf(await old.open(urls)), library),
+    'Python of 0.8': upgradedAt(clients.signal, old.pythonPayer(urls), python),
+    'current library': library,
+    'current Python': python,
   });
-  const install = (name: string) =>
-    timed(`${name} is upgraded`, async () => {
-      expect((await status(name)).software).toContain('0.8.0');
-      await network.start(name);
-      expect((await status(name)).software).toContain(manifest.version);
-      await network.awaitProposal(name);
-      await stream.anyProgress();
-    });
-  /** Each release uses a node of the other, and the other verifies its files. */
-  const expectMixedClients = () =>
-    timed('the clients of both releases work', async () => {
-      await expectClientsWork(old, upgraded, first, payments.next, network);
-      await expectClientsWork(upgraded, old, last, payments.next, network);
-      await stream.progress();
-    });
+  const install = (name: string) => installRelease(network, name).then(stream.anyProgress);
 
   await stream.anyProgress();
   for (const name of ['a', 'b']) await install(name);
-  if (isLong) await expectMixedClients();
+  // Each release uses a node of the other, and the other verifies its files.
+  await timed('the clients of both releases work', async () => {
+    await expectClientsWork(old, upgraded, first, payments.next, network);
+    await expectClientsWork(upgraded, old, last, payments.next, network);
+    await stream.progress();
+  });
+  for (const name of ['c', 'd']) await install(name);
+
+  // The current release continues the mirror and the back ends.
+  await network.awaitMirror(oldMirror, path('pay.db'));
+  oldMirror.child.kill();
+  await oldMirror.ended;
+  const newMirror = upgraded.start(mirror, second);
+  clients.abort();
 
   await network.init('outdated');
-  await network.start('outdated', { nodeOptions: withoutRules7 });
+  await network.start('outdated', { script: old.script });
   const expectInterest = await payInterest(network);
   const expectJobs = await countPrimes(network);
   const { height, transition } = await timed('the rules change', () =>
@@ -229,28 +244,33 @@ withRelease('a network of 0.8 upgrades and switches its rules under load', async
   expect(transition).toMatchObject({ each: '{"kind":"interest"}', failure: null });
   expect(transition.endedHeight).toBeGreaterThanOrEqual(height);
   await despiteLoad(() => upgraded.run('table convert savings', first));
-  expect(await old.run('table status savings', last)).toMatchObject({ tableFormat: 2 });
   await expectInterest();
   // A node that lacks the new rules says so, and catches up after its upgrade.
   const stopped = await network.firms.outdated!.process!.ended;
   expect(stopped.exitCode).toBe(2);
-  expect(stopped.err).toMatch(/NETWORK_RULES_UNKNOWN.*this network now has rules 7/);
+  expect(stopped.err).toMatch(/NETWORK_RULES_UNKNOWN.*this network now has rules 8/);
   await network.start('outdated');
   await until('it catches up', async () => (await network.height('outdated')) > height);
   await network.stop('outdated');
+  // The verifiers of 0.8 do not refute what they cannot read.
+  await upgraded.run(`table get ${table} accounts:ama --proof late.proof`, first);
+  expect([await old.verify('late.proof'), await upgraded.verify('late.proof')]).toEqual([
+    [5, 5],
+    [0, 0],
+  ]);
 
-  await expectMixedClients();
-  for (const name of ['c', 'd']) await install(name);
-
-  // The current release continues the mirror, and installs its own build of the same project.
-  await network.awaitMirror(oldMirror, path('pay.db'));
-  oldMirror.child.kill();
-  await oldMirror.ended;
-  const newMirror = upgraded.start(mirror, second);
+  // The current release installs its own template, whose scan sees one version among the payments.
   upgraded.link();
+  cpSync(join(packageRoot, 'programs/templates/table/source'), path('shop/source'), {
+    recursive: true,
+  });
   await despiteLoad(() => upgraded.run(`table deploy ${table} --program shop`, first));
   const { program: rebuilt } = await upgraded.run(`table status ${table}`, first);
   expect(rebuilt).not.toBe(program);
+  await upgraded.run(`account send --to ${upgradedShop.$address} --tokens 1000000`, first);
+  expect(await upgraded.run(`table call ${table} report {"branch":"north"}`, first)).toMatchObject({
+    reply: { cents: accountNames.length * openingCents },
+  });
   await stream.progress();
 
   await stream.finish();
@@ -264,5 +284,31 @@ withRelease('a network of 0.8 upgrades and switches its rules under load', async
   // The audit continues the evidence of 0.8.
   const audit = `table audit ${table} --program ${program} --program ${rebuilt} --save before.audit`;
   expect(await upgraded.run(audit, first)).toMatchObject({ verdict: 'verified' });
+  await network.expectAgreement();
+});
+
+withRelease('a loaded network of rules 6 switches as soon as a quorum is upgraded', async () => {
+  const { network, urls, old, upgraded } = await timed('0.8 runs', () => startReleasedShop(6));
+  const payments = newShopPayments();
+  const upgradedShop = await upgraded.open(urls);
+  const clients = new AbortController();
+  const stream = payments.keepPaying({
+    library: upgradedAt(clients.signal, payerOf(await old.open(urls)), payerOf(upgradedShop)),
+    Python: upgradedAt(clients.signal, old.pythonPayer(urls), upgraded.pythonPayer(urls)),
+  });
+  const rules = async () => (await network.status('a')).rules;
+  for (const name of ['a', 'b']) await installRelease(network, name).then(stream.progress);
+  expect(await rules()).toBe(6);
+
+  await installRelease(network, 'c');
+  await until('the rules change', async () => (await rules()) === 8, 300_000);
+  clients.abort();
+  expect((await network.firms.d!.process!.ended).err).toContain('NETWORK_RULES_UNKNOWN');
+  await stream.progress();
+  await network.start('d');
+  await network.awaitProposal('d');
+  await stream.finish();
+  await network.awaitMirror(upgraded.start(mirror, urls[0]!), network.path('pay.db'));
+  await payments.expectEachOnce(upgradedShop, network.path('pay.db'));
   await network.expectAgreement();
 });

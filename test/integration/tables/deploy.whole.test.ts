@@ -27,7 +27,7 @@ async function build(file: string): Promise<void> {
 beforeAll(async () => {
   const files = ['before', 'after'].map((name) => `bench/tables/migration/${name}.ts`);
   const builds = [...files, 'test/support/definition/lines.ts'].map(build);
-  await Promise.all([terminal.startDev('--nodes 4 --rules 8'), ...builds]);
+  await Promise.all([terminal.startDev('--nodes 4'), ...builds]);
 });
 
 async function table(line: string, exitCode = 0) {

@@ -27,7 +27,7 @@ import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
 const [network, program] = await Promise.all([
-  startTestNetwork({ rules: 8 }),
+  startTestNetwork(),
   buildDefinition('agenda.ts'),
 ]);
 const place = newPlace();

@@ -10,7 +10,7 @@ let fleet: Fleet;
 afterAll(() => fleet?.remove());
 
 test('scans and scheduled calls survive kill -9', async () => {
-  fleet = await startFleet(4, { rules: 8 });
+  fleet = await startFleet(4);
   const shape = { name: 'bonds', holdings: 10_000 };
   const { table, fund, rings, check } = await openCouponTable(fleet.client(0), shape);
   const scanOf = async () => (await table.$tables.status(table.$address)).schedule?.scan;

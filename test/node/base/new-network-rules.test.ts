@@ -8,9 +8,9 @@ import { checkUpgrade } from '../../../node/validator/operator/rules-readiness.t
 import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules, isReleasedVersion, rulesVersions } from '../../../protocol/versions.ts';
 
-test('refuses only rules before the default', () => {
-  for (const version of [defaultRules, defaultRules + 1]) checkNewNetworkRules(version);
-  for (const version of [1, defaultRules - 1])
+test('refuses only rules that are no longer live', () => {
+  for (const version of [7, defaultRules, defaultRules + 1]) checkNewNetworkRules(version);
+  for (const version of [1, 6])
     expect(() => checkNewNetworkRules(version)).toThrow(
       expect.objectContaining({ code: 'NETWORK_RULES_TOO_OLD' }),
     );

@@ -92,16 +92,16 @@ export async function countPrimes(network: LedgerNetwork) {
   };
 }
 
-/** Switches to rules 7 while a table runs a transition. Returns that, and the height of the first new block. */
+/** Switches to rules 8 while a table runs a transition. Returns that, and the height of the first new block. */
 export async function switchRules(network: LedgerNetwork, table: string) {
   const node = network.client('a');
   const tables = await network.tablesAt('a');
   const endWatch = repeat(1, () => wait(50).then(() => tables.status(table)));
   let { height } = (await node.status()).final;
-  for (const name of founders) await network.cli(name, 'node rules --ready 7');
-  await until('the rules change', async () => (await node.status()).rules === 7, 300_000);
+  for (const name of founders) await network.cli(name, 'node rules --ready 8');
+  await until('the rules change', async () => (await node.status()).rules === 8, 300_000);
   const views = await endWatch();
-  while ((await node.header(height)).version === 6) height++;
+  while ((await node.header(height)).version === 7) height++;
   const { run, transitions } = views.findLast((view) => view.height < height)!;
   expect(run, `${table} runs a transition before the switch`).not.toBeNull();
   await until('it ends', async () => (await tables.status(table)).transitions > transitions);

@@ -20,7 +20,6 @@ import {
 import { readParameters } from '../../../../node/validator/operator/new-genesis.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import {
-  devParameters,
   genesisCodec,
   networkId,
   quickParameters,
@@ -139,24 +138,24 @@ test('an existing genesis is not overwritten without --force', async () => {
   }
 });
 
-test('a new network has version 7, unless it is free and open to all', async () => {
+test('a new network has version 8, even if it is free and open to all', async () => {
   const words = ['--validator', ...four];
   // The only submitter cannot afford two seats, which would be enough to halt the network.
   expect(await made([...words, '--account', `${four[0]}=1000`])).toMatchObject({
-    version: 7,
+    version: 8,
     epochMs: 86_400_000,
     leastBond: 501n,
   });
   const free = [...words, '--contracts', 'none'];
-  expect(await made(free)).toMatchObject({ version: 1, parameters: devParameters });
-  expect(await made([...free, '--rules', '1'])).toMatchObject({ version: 1 });
+  expect(await made(free)).toMatchObject({ version: 8, epochMs: 0, leastFee: 0n });
+  expect(await made([...words, '--rules', '7'])).toMatchObject({ version: 7 });
   expect(await made([...free, '--account', `${four[0]}=1`])).toMatchObject({
-    version: 7,
+    version: 8,
     epochMs: 0,
   });
 });
 
-test('a network has a minimum fee, and old rules are refused unless it is free', async () => {
+test('a network has a minimum fee, and old rules are refused', async () => {
   const account = `${four[0]}=1`;
   const words = ['--validator', ...four];
   const priced = await made([...words, '--account', account, '--least-fee', '10']);
@@ -172,7 +171,7 @@ test('a network has a minimum fee, and old rules are refused unless it is free',
     [[...free, '--table-bytes', '10'], '--table-bytes is not possible in a free network'],
     [[...free, '--rules', '6'], 'NETWORK_RULES_TOO_OLD'],
     [[...words, '--rules', '1'], 'NETWORK_RULES_TOO_OLD'],
-    [[...words, '--rules', '8'], 'only a development network can have them'],
+    [[...free, '--rules', '1'], 'NETWORK_RULES_TOO_OLD'],
   ] as const) {
     const { exitCode, err } = await run(['genesis', 'new', '--force', ...refused]);
     expect([exitCode, err]).toEqual([2, expect.stringContaining(because)]);
