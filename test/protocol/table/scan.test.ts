@@ -4,11 +4,15 @@ import { describe, expect, test } from 'vitest';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
+import { storedCallOf } from '../../../protocol/table/schedule/own-call.ts';
 import { runScan, runScanLane } from '../../../protocol/table/schedule/scan.ts';
+import { timeOfCall } from '../../../protocol/table/schedule/schedule.ts';
+import { sliceCountOf } from '../../../protocol/table/schedule/slices.ts';
 import {
   decodeScanValue,
   encodeScanValue,
   mergeLaneValue,
+  mergeScanValues,
   scanResultOf,
   totalCountMax,
 } from '../../../protocol/table/schedule/totals.ts';
@@ -131,6 +135,32 @@ describe('a failure does not depend on the lanes either', () => {
     });
     expect(resultsOf(rowOf).failure).toEqual({ cause: 'refused', reason: 'h/02999' });
   });
+});
+
+test('a scan can have 16,384 slices, and its totals 12,288 bytes of names', () => {
+  const slicesOf = (bytes: number) => sliceCountOf([{ rows: 0, bytes }]);
+  expect([slicesOf(2 ** 31), slicesOf(2 ** 31 + 1)]).toEqual([16_384, null]);
+  const named = (letter: string, length: number) => ({
+    totals: new Map([[`sum${letter.repeat(length - 2)}`, 1n]]),
+  });
+  expect(mergeScanValues(named('a', 288), named('b', 12_000))).toHaveProperty('totals');
+  expect(mergeScanValues(named('a', 289), named('b', 12_000))).toMatchObject({
+    cause: 'too-large',
+  });
+});
+
+test.each([
+  ['0000000000000012 a', 12],
+  ['a0000000000000012', 0],
+  ['000000000000012', 0],
+  ['9'.repeat(16), 2 ** 48],
+])('the scheduled call %s has the time %i', (id, timeMs) => {
+  expect(timeOfCall(`_schedule/${id}`)).toBe(timeMs);
+});
+
+test.each(['"text"', '1', '[]', 'null'])('a row with the message %s is no call', (message) => {
+  expect(storedCallOf('{"key":"a","message":{}}')).not.toBeNull();
+  expect(storedCallOf(`{"key":"a","message":${message}}`)).toBeNull();
 });
 
 test('a scan pays for its rows, however little its program does', () => {

@@ -4,7 +4,11 @@
 import { describe, expect, test } from 'vitest';
 import { hex } from '../../../../protocol/bytes.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
-import { fixedTermMs } from '../../../../protocol/ledger/epochs/switch.ts';
+import {
+  fixedTermMs,
+  signerCountOf,
+  switchedIn,
+} from '../../../../protocol/ledger/epochs/switch.ts';
 import type { Genesis } from '../../../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { applyBlock, draftBlock } from '../../../../protocol/ledger/transition.ts';
@@ -61,6 +65,11 @@ describe.each(networks)('a network with %j', (genesis) => {
     const wrong = {
       'one too few': toEight(world, { seats: first(count - 1) }),
       'one too many': toEight(world, { seats: first(count + 1) }),
+      'one seat twice': toEight(world, { seats: [0, ...first(count - 1)] }),
+      'one false signature': {
+        ...valid,
+        signers: valid.signers.with(0, { ...valid.signers[1]!, seat: 0 }),
+      },
       'for the next term': toEight(world, { epoch: 1 }),
       'to rules 7': switchItem(world, { version: 7 }),
     };
@@ -68,6 +77,7 @@ describe.each(networks)('a network with %j', (genesis) => {
       expect(verdictOn(world, [valid], { items: [item] }), name).toBe('BLOCK_SWITCH');
     expect(verdictOn(world, [], { version: 8 }), 'no certificate').toBe('BLOCK_RULES');
     switchNow(world);
+    expect(switchedIn(new StateCursor(world.tip.map)).get()).toBe(0);
     expect(verdictOn(world, [])).toBe('version 8');
     expect(verdictOn(world, [], { version: 7 }), 'back').toBe('BLOCK_RULES');
     expect(verdictOn(world, [], { items: [valid] }), 'again').toBe('BLOCK_SWITCH');
@@ -104,6 +114,10 @@ describe.each(networks)('a network with %j', (genesis) => {
     const open = genesis.version === 1 ? 'open voided' : 'open settled';
     expect(new Set(states)).toEqual(new Set([open, 'ended settled']));
   });
+});
+
+test('a stored switch to rules 4 to 7 has five sixths of the seats, not a quorum', () => {
+  expect([4, 5, 6, 7, 8].map((to) => signerCountOf(7, 3, to))).toEqual([6, 6, 6, 6, 5]);
 });
 
 test('without epochs, a signature counts for one hour of chain time', () => {

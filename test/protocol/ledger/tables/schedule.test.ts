@@ -9,7 +9,8 @@ import { quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { machineLedger } from '../../../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { isGroup } from '../../../../protocol/ledger/tables/order-store.ts';
-import { balanceNeeded } from '../../../../protocol/ledger/tables/schedule.ts';
+import { chargeFailedScan, orderScan } from '../../../../protocol/ledger/tables/scans.ts';
+import { balanceNeeded, reviewSchedule } from '../../../../protocol/ledger/tables/schedule.ts';
 import {
   addWake,
   firstWakeMs,
@@ -19,11 +20,13 @@ import {
   wakeTickMs,
 } from '../../../../protocol/ledger/tables/schedule-store.ts';
 import { scanPlaceCountMax } from '../../../../protocol/ledger/tables/store.ts';
+import type { ScanTask } from '../../../../protocol/ledger/tasks/store.ts';
 import { blobCid } from '../../../../protocol/merkle/blob.ts';
 import { emptyMap, mapRoot } from '../../../../protocol/merkle/map.ts';
 import { rerunRecord } from '../../../../protocol/receipt/table/rerun.ts';
 import { groupLogCodec } from '../../../../protocol/table/encoding/orders.ts';
 import { isDueOrder, scheduleWriter } from '../../../../protocol/table/encoding/schedule.ts';
+import { runGroup } from '../../../../protocol/table/group.ts';
 import { rounds } from '../../../support/effort.ts';
 import { scriptedLanes } from '../../../support/ledger/certified-seats.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
@@ -187,6 +190,7 @@ describe('a scheduled call', () => {
     expect(firstWakeMs(t.cursor())).toBe(256 * Math.ceil(atMs / 256));
     t.until(() => t.entry()!.tag !== null);
     const tag = t.entry()!.tag!;
+    expect([t.entry()!.tick, firstWakeMs(t.cursor())]).toEqual([null, null]);
     t.drain();
     expect(t.rows().get('time:a')).toBeLessThan(atMs + 256 + 100);
     const log = groupLogCodec.decode(t.world.host.get(t.world.records(t.table).at(-1)!.batch!.cid));
@@ -194,6 +198,31 @@ describe('a scheduled call', () => {
     const ended = t.world.orders(t.table).order({ writer: order!.writer, tag }).existing();
     expect(order!.lines).toEqual(linesOf([['count', { name: 'a', scheduled: callId(atMs, 'a') }]]));
     expect(ended.kind === 'ended' && ended.record.batch!.cid).toEqual(blobCid(order!.lines));
+  });
+
+  test('keeps its position in a tick when its table is checked again', () => {
+    const t = begin();
+    t.write(schedule(t.nowMs() + 5_000, { name: 'a' }));
+    const ledger = machineLedger(t.cursor(), t.world.tip.header, t.world.nextRules());
+    const { tick } = t.entry()!;
+    const other = hash('dev', 'other table');
+    addWake(ledger.cursor, other, tick!);
+    reviewSchedule(ledger, t.table);
+    expect(wakePlace(ledger.cursor, tick!).get()).toEqual(other);
+  });
+
+  test('that is due at the very time of its group runs, and the order reports its net changes', () => {
+    const t = begin();
+    t.write(schedule(1, { name: 'a', again: 2 }));
+    t.drain();
+    const log = groupLogCodec.decode(t.world.host.get(t.world.records(t.table).at(-1)!.batch!.cid));
+    const changesAt = (timeMs: number) => {
+      const changes: string[][] = [];
+      const moved = { ...log, terms: { ...log.terms, timeMs } };
+      t.world.host.run(runGroup(moved, undefined, (_, ...change) => void changes.push(change)));
+      return changes.filter(([key]) => key === 'ran:a');
+    };
+    expect([changesAt(0), changesAt(1)]).toEqual([[], [['ran:a', 'null', '3']]]);
   });
 
   test('is found after a jump of chain time', () => {
@@ -425,6 +454,39 @@ describe('a scan', () => {
     t.drain();
     expect(t.rows().get('result:s')).toHaveProperty('totals');
     expect([world.store.scanPlaces().get(), world.surplus()]).toEqual([null, surplus]);
+  });
+
+  /** A copy of the ledger of a running scan, with the scan's task and job. */
+  function opened(t: ReturnType<typeof begin>) {
+    const { job } = t.entry()!.scan!;
+    for (let block = 0; block < 3; block++) t.world.block([], { stepMs: 100 });
+    const ledger = machineLedger(t.cursor(), t.world.tip.header, t.world.nextRules());
+    return { ledger, task: ledger.task(job).get() as ScanTask, record: t.cursor().job(job)! };
+  }
+
+  test.each(['dropped', 'unpaid'])('that is %s while it waits for a place has no job', (cause) => {
+    const t = running();
+    const { ledger, task, record } = opened(t);
+    const place = schedulePlace(ledger.cursor, t.table);
+    if (cause === 'dropped') place.set({ ...place.existing(), scan: null });
+    else ledger.credit(t.table, record.escrow - 1n - ledger.cursor.tokens(t.table));
+    // Only a job that is ordered needs the block.
+    orderScan(ledger, null as never, task);
+    expect([ledger.task(t.entry()!.scan!.job).get(), place.get()?.scan ?? null]).toEqual([
+      null,
+      null,
+    ]);
+    expect(ledger.cursor.events.map(({ kind }) => kind)).not.toContain('scan-job');
+  });
+
+  test.each([
+    ['JOB_OUT_OF_TIME', true],
+    ['INPUT_UNAVAILABLE', false],
+  ])('whose job ends with %s is charged: %s', (reason, isCharged) => {
+    const t = running();
+    const { ledger, task, record } = opened(t);
+    chargeFailedScan(ledger, task, { ...record, reason, lanes: [{ claim: null } as never] });
+    expect(ledger.cursor.tokens(t.table) < t.cursor().tokens(t.table)).toBe(isCharged);
   });
 
   test('that is canceled has no finish', () => {
