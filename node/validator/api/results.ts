@@ -7,7 +7,7 @@ import { statementsIn } from '../../../protocol/ledger/block.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { blobCid, type Cid } from '../../../protocol/merkle/blob.ts';
-import { largeProgramBytesMax } from '../../../protocol/params.ts';
+import { inlineValueBytesMax, largeProgramBytesMax } from '../../../protocol/params.ts';
 import { checkpointOf, type Policy } from '../../../protocol/receipt/trust/trust.ts';
 import type { JobView } from '../../api-schema/schemas.ts';
 import { poll } from '../../base/async.ts';
@@ -169,7 +169,7 @@ function rememberingMaker(): Maker {
   };
 }
 
-// Small values are part of the reveals in blocks; this finds them by content id.
+// Small values are part of the claims that seats publish in blocks; this finds them by content id.
 
 /** Maximum number of cached values. Each has at most 1 KiB. */
 const valueCountMax = 8_192;
@@ -180,12 +180,12 @@ const blockCountMax = 4_096;
 const storedMsMax = 1_000;
 const pollMs = 20;
 
-/** The value from a final reveal of a running job; null if there is none. */
+/** The value from a final claim of a running job; null if there is none. */
 export type RevealedValue = (cid: Cid) => Promise<Uint8Array | null>;
 
 /**
  * Searches the final blocks of running jobs, each block once, and only on request. A node whose
- * seat did not execute a lane knows its value only from the reveals.
+ * seat did not execute a lane knows its value only from the published claim.
  */
 export function revealedValues(node: Pick<AnwansiNode, 'state' | 'block'>): RevealedValue {
   const values = recent<Uint8Array>(valueCountMax);
@@ -205,8 +205,10 @@ export function revealedValues(node: Pick<AnwansiNode, 'state' | 'block'>): Reve
       if (found === undefined) return;
       for (const { signed } of statementsIn(found.block.items)) {
         const { statement } = signed;
-        if (statement.kind !== 'reveal' || statement.value === null) continue;
-        values.set(hex(blobCid(statement.value)), statement.value);
+        const value = statement.kind === 'publish' ? statement.value : null;
+        // The results of machines can be longer.
+        if (value !== null && value.length <= inlineValueBytesMax)
+          values.set(hex(blobCid(value)), value);
       }
       height = at;
     }
