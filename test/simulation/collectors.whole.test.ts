@@ -125,7 +125,8 @@ test.each([
 ] as const)(
   '%s collectors (%i of 19) cost a bounded delay, and no view or payment',
   (fault, count) => {
-    const world = started({}, fault, first(count));
+    // With this seed, the faults make some votes fall back to gossip.
+    const world = started({ seed: 2 }, fault, first(count));
     const seen = watch(world);
     for (const spare of [0, 1, 1]) expect(runJob(world, { spare }).unpaid).toBe(0);
     pass(world, 20_000);

@@ -135,8 +135,10 @@ test('a lane that has failed locally is run again', () => {
   const { own, executed, reachWave, finish, said } = drawnSeat();
   finish(own, { kind: 'local', class: 'unavailable' });
   reachWave(2);
-  finish(executed()[1]!);
-  expect(executed().slice(2)).toMatchObject([{ lane: own.lane, wave: 2 }]);
-  finish(executed()[2]!);
+  // Our own proposals may have drawn duties too, which ended with their forks.
+  const count = executed().length;
+  finish(executed().at(-1)!);
+  expect(executed().slice(count)).toMatchObject([{ lane: own.lane, wave: 2 }]);
+  finish(executed().at(-1)!);
   expect(said()).toEqual(['abstain 0', 'commit 2']);
 });

@@ -417,7 +417,9 @@ describe('proofs', () => {
   test("are checked against the reader's policy", () => {
     const codeFor = (policy: Partial<Policy>) =>
       audit(honest.done, checkpointOf(world.genesis, { ...devPolicy, ...policy })).code;
-    expect(codeFor({ loss: '1e-6', adversary: '1/5', rules: [6, 7] })).toBeNull();
+    expect(
+      codeFor({ loss: '1e-6', adversary: '1/5', rules: [6, world.genesis.version] }),
+    ).toBeNull();
     for (const stricter of [
       { loss: '9e-7' },
       { adversary: 'max' },

@@ -54,7 +54,7 @@ test('without epochs, the next block can switch', async () => {
 test('suggests the latest released rules once a seat is ready for them', async () => {
   expect((await seen([6])).finding?.remedy).toBe('To agree: anwansi node rules --ready 6');
   expect((await seen([7])).finding?.remedy).toBe('To agree: anwansi node rules --ready 7');
-  expect((await seen([8])).finding?.remedy).toBe('Nothing to do.');
+  expect((await seen([8])).finding?.remedy).toBe('To agree: anwansi node rules --ready 8');
 });
 
 test('warns about unsupported rules, even if supported ones are announced too', async () => {

@@ -24,6 +24,7 @@ import type { Effect } from '../../../../protocol/replica/effect.ts';
 import type { ReplicaState } from '../../../../protocol/replica/state.ts';
 import { rounds } from '../../../support/effort.ts';
 import {
+  fakeKeys,
   hiddenWorld,
   type LedgerWorld,
   type SeatRole,
@@ -164,8 +165,15 @@ describe('the fee to order a job', () => {
   });
 
   test('is replaced by a list of allowed submitters in a network without fees', () => {
-    const world = hiddenWorld(4, 6, { contracts: 'none', accounts: [] });
-    expect(codeOf(world)).toBe('JOB_SUBMITTER_UNKNOWN');
+    const others = [{ key: fakeKeys(6).account(1).publicKey, tokens: 1n }];
+    const listed = hiddenWorld(4, 6, { contracts: 'none', accounts: others });
+    expect(codeOf(listed)).toBe('JOB_SUBMITTER_UNKNOWN');
+    const unlisted = (version: number) =>
+      hiddenWorld(4, 6, { version, contracts: 'none', accounts: [] });
+    expect([codeOf(unlisted(7)), codeOf(unlisted(8))]).toEqual([
+      'JOB_SUBMITTER_UNKNOWN',
+      undefined,
+    ]);
     expect(codeOf(hiddenWorld(4, 6, { contracts: 'none' }))).toBe(undefined);
   });
 });
