@@ -75,11 +75,11 @@ test('a seat whose disk loses votes is caught equivocating', () => {
   expect(found.join('\n')).toMatch(/SIM10 equivocation/);
 });
 
-test('under rules 4 no honest seat is slashed, however often it crashes and restarts', () => {
+test('no honest seat is slashed, however often it crashes and restarts', () => {
   const chaos = { untilMs: 12_000, crashPerEffects: 20, triggerPercent: 40 };
   for (const seed of [0, 2, 4, 6]) {
     const one = { ...epochCaseOf(seed, 4), seats: 4, role: 'none', weather: 'lossy' } as const;
-    const outcome = runEpochs(one, epochWorld(one, { version: 4, chaos, skewMs: 300 }));
+    const outcome = runEpochs(one, epochWorld(one, { chaos, skewMs: 300 }));
     expect(outcome, `seed ${seed}`).toMatchObject({ violations: [], convictions: 0 });
   }
 });

@@ -16,7 +16,7 @@ if (only === undefined) reachEveryLine('sync', linesElsewhere('sync', [[58, 63]]
 const seedsUpTo = (count: number): number[] =>
   only === undefined ? [...Array(count).keys()] : [Number(only)];
 
-const versions = [2, 5, 6];
+const versions = [7, 8];
 const groups = [
   { seats: 4, hasEpochs: false, versions, count: rounds(300, 12) },
   { seats: 7, hasEpochs: false, versions, count: rounds(100, 3) },

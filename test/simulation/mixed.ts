@@ -93,7 +93,7 @@ export function mixedCaseOf(seed: number): MixedCase {
   return {
     seed,
     version: percent(25) ? 2 : 3 + (seed % 2),
-    target: seed % 4 < 2 ? 6 : 7,
+    target: seed % 4 < 2 ? 8 : 7,
     weather: weatherNames[below(weatherNames.length)]!,
     role: roleNames[below(roleNames.length)]!,
     crashes: percent(35),

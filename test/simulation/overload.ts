@@ -23,7 +23,6 @@ export type OverloadCase = {
   /** How many times longer a lane takes than its job declares. */
   readonly slowdown: number;
   readonly seed?: number;
-  readonly version?: number;
   /** The role of the last seat. */
   readonly role?: Role;
   readonly machine?: Machine;
@@ -47,7 +46,7 @@ const payer = 1_000;
 const messageCount = 16;
 
 export function runOverloaded(one: OverloadCase): OverloadOutcome {
-  const { work, seats, slowdown, seed = 0, version = 6, role, machine } = one;
+  const { work, seats, slowdown, seed = 0, role, machine } = one;
   const host = new TableHost();
   const laneMs = new Map<string, number>();
   const workMs = ({ job, signed, lanes }: Duty): number => {
@@ -59,7 +58,6 @@ export function runOverloaded(one: OverloadCase): OverloadOutcome {
   const world = new World({
     seed,
     seats,
-    version,
     weather: weathers.calm,
     // Transactions burn tokens, which the checker allows only in a network with epochs.
     genesis: { epochMs: 2 * limitMs, leastBond: 1n },

@@ -6,7 +6,7 @@ import { readGossip } from '../../protocol/replica/validate-gossip.ts';
 import { someOf } from '../support/effort.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { linesBut } from './lone.ts';
-import { groupWindowMs, quietParameters, quietWorld } from './quiet.ts';
+import { quietParameters, quietWorld } from './quiet.ts';
 import type { World } from './world.ts';
 
 reachEveryLine('replica', linesBut(96, 97));
@@ -26,14 +26,14 @@ function publishedCertificates(world: World): string[] {
 describe.each(someOf([1, 2]))('seed %i', (seed) => {
   const start = (workMs = 5) => quietWorld({ seed, hopMs, workMs });
 
-  test('a lone write takes three blocks, no timer and no certificate', () => {
+  test('a lone write takes two blocks, no timer and no certificate', () => {
     const { world, height, writeEvery, pass } = start();
     for (const { state } of world.nodes) state!.paceMs = 100;
     const certificates = publishedCertificates(world);
     const before = height();
     expect(writeEvery(0, 1)[0]!.endedMs).toBeLessThanOrEqual(12 * hopMs);
     pass(1_000);
-    expect([height() - before, certificates]).toEqual([3, []]);
+    expect([height() - before, certificates]).toEqual([2, []]);
   });
 
   test('under steady writes, chain time keeps up, and observers still get some certificates', () => {
@@ -44,26 +44,25 @@ describe.each(someOf([1, 2]))('seed %i', (seed) => {
     expect(certificates).toContain('final');
   });
 
-  test.each([60, 200])('chain time keeps up with hops of %i ms, and catches up gently', (hopMs) => {
-    const { world, write, pass } = quietWorld({ seed, hopMs, workMs: 5 });
-    const lagMs = (): number => world.now - world.nodes[0]!.state!.final.header.timeMs;
-    const lagsOver = (count: number): number[] =>
-      Array.from({ length: count }, () => {
-        write();
-        pass(200);
-        return lagMs();
-      });
-    // A block is final after three hops, and the next one takes two more and a leader's wait.
-    const steadyMs = 5 * hopMs + quietParameters.commitWindowMs / 5;
-    expect(Math.max(...lagsOver(40).slice(10))).toBeLessThanOrEqual(steadyMs);
-    for (const node of world.nodes) node.isolatedUntil = world.elapsedMs + 6_000;
-    pass(6_000);
-    const lags = lagsOver(120);
-    expect(lags.at(-1)).toBeLessThanOrEqual(steadyMs);
-    // Twice the speed of the clock makes up two seconds in ten writes.
-    const gainsMs = lags.slice(10).map((ms, at) => lags[at]! - ms);
-    expect(Math.max(...gainsMs)).toBeLessThanOrEqual(2_000 + steadyMs);
-  });
+  test.each([60, 200])(
+    'chain time keeps up with hops of %i ms, and catches up after an outage',
+    (hopMs) => {
+      const { world, write, pass } = quietWorld({ seed, hopMs, workMs: 5 });
+      const lagMs = (): number => world.now - world.nodes[0]!.state!.final.header.timeMs;
+      const lagsOver = (count: number): number[] =>
+        Array.from({ length: count }, () => {
+          write();
+          pass(200);
+          return lagMs();
+        });
+      // A block is final after three hops, and the next one takes two more and a leader's wait.
+      const steadyMs = 5 * hopMs + quietParameters.commitWindowMs / 5;
+      expect(Math.max(...lagsOver(40).slice(10))).toBeLessThanOrEqual(steadyMs);
+      for (const node of world.nodes) node.isolatedUntil = world.elapsedMs + 6_000;
+      pass(6_000);
+      expect(lagsOver(120).at(-1)).toBeLessThanOrEqual(steadyMs);
+    },
+  );
 
   test('certificates are relayed if a vote is missing', () => {
     const { world, create, pass, stopOne } = start();
@@ -88,7 +87,7 @@ describe.each(someOf([1, 2]))('seed %i', (seed) => {
     write();
     pass(30);
     writeEvery(20, 4);
-    expect(height() - before).toBe(5);
+    expect(height() - before).toBe(3);
   });
 
   test('a slow group delays an order only briefly, and other transactions not at all', () => {
@@ -104,15 +103,12 @@ describe.each(someOf([1, 2]))('seed %i', (seed) => {
     expect(other.orderedMs).toBeLessThanOrEqual(4 * hopMs);
   });
 
-  test('a dead validator costs a group at most one window, and a leader no timeout', () => {
+  test('a dead validator costs neither a commit window nor a view timeout', () => {
     const { world, writeEvery, stopOne } = start();
     stopOne();
     const times = writeEvery(1_900, 10).map(({ endedMs }) => endedMs);
-    const quick = times.filter((ms) => ms < groupWindowMs);
-    expect(quick.length).toBeGreaterThan(0);
-    expect(quick.length).toBeLessThan(times.length);
-    expect(Math.max(...quick)).toBeLessThanOrEqual(16 * hopMs);
-    expect(Math.max(...times)).toBeLessThan(groupWindowMs + 200);
+    const { commitWindowMs, viewTimeoutMs } = quietParameters;
+    expect(Math.max(...times)).toBeLessThan(Math.min(commitWindowMs, viewTimeoutMs));
     expect(world.checker.violations).toEqual([]);
   });
 

@@ -4,6 +4,7 @@ import type { Action } from '../../protocol/account/transaction.ts';
 import { jobId } from '../../protocol/job/job.ts';
 import { transactionsIn } from '../../protocol/ledger/block.ts';
 import { type TableChange, tableAddress } from '../../protocol/table/encoding/change.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { signedTransfer } from '../support/ledger/transactions.ts';
 import { linesOf, TableHost } from '../support/tables/model.ts';
 import { bankId } from '../support/tables/world.ts';
@@ -13,13 +14,11 @@ import { weathers } from './weather.ts';
 import { World } from './world.ts';
 
 const seats = 4;
-const version = 6;
 const payer = 1_000;
 const limitMs = 60_000;
-export const quietParameters = parametersFor(version, seats);
-/** A group's commit window has this much for its work, if it declares little fuel. */
+export const quietParameters = parametersFor(defaultRules, seats);
+/** The time that a group gets for its work, if it declares little fuel. */
 const groupSlowItemMs = 250;
-export const groupWindowMs = quietParameters.commitWindowMs + 2 * groupSlowItemMs;
 
 export type QuietPlan = {
   readonly seed: number;
@@ -36,7 +35,6 @@ export function quietWorld({ seed, hopMs, workMs, tableCount = 1 }: QuietPlan) {
   const world = new World({
     seed,
     seats,
-    version,
     weather: { ...weathers.calm, delayMinMs: hopMs, delaySpreadMs: 0 },
     genesis: { epochMs: 3_600_000, leastBond: 1n, parameters: quietParameters },
     runTask: taskRunner(new TableHost()),

@@ -19,14 +19,13 @@ import { weathers } from './weather.ts';
 import { type Plan, World } from './world.ts';
 
 const seats = 4;
-const version = 6;
 const usual = adversaryName(defaultAdversary(seats));
 const colluders: readonly Role[] = ['lying', 'lying'];
 const limitMs = 900_000;
 
 function planOf(seed: number, faulty: readonly Role[]): Plan {
   const roles = new Map(faulty.map((role, at) => [seats - 1 - at, role]));
-  return { seed, seats, version, roles, weather: weathers.calm };
+  return { seed, seats, roles, weather: weathers.calm };
 }
 
 describe('jobs', () => {
@@ -66,7 +65,7 @@ describe('a table', () => {
   /** Writes a bulk batch and some orders, until they have ended or a row is wrong. */
   function written(adversary: AdversaryName, faulty: readonly Role[], seed = 1) {
     const host = new TableHost();
-    const { keys } = simulatedNetwork(seats, seed, version);
+    const { keys } = simulatedNetwork(seats, seed);
     const accounts = userAccounts.map((at) => ({ key: keys(at).publicKey, tokens: 10n ** 9n }));
     // The checker lets transactions burn tokens only on a network with epochs.
     const genesis = { accounts, epochMs: limitMs, leastBond: 1n };

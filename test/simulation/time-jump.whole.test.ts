@@ -1,13 +1,14 @@
-// Goal: under rules 6, chain time is current soon after an outage of any length. Open jobs, groups, storing
+// Goal: chain time is current soon after an outage of any length. Open jobs, groups, storing
 // and evidence survive the jump, and no leader can move chain time ahead of honest clocks.
 // Method: worlds in virtual time whose machines all stop, and return with later clocks. The same worlds
-// fail under rules 5, with deadlines that follow the clock, and with voters that ignore their clocks.
+// fail with deadlines that follow the clock, and with voters that ignore their clocks.
 import { beforeAll, describe, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import { machineStore } from '../../protocol/ledger/machines/store.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { tableStore } from '../../protocol/ledger/tables/store.ts';
 import { jumpTimeMsMax } from '../../protocol/ledger/time-jump.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { linesElsewhere } from '../support/spec/line-shares.ts';
 import { reachEveryLine } from '../support/spec/lines.ts';
 import { type Dating, hostileLeader, loadHostileTime } from './hostile-time.ts';
@@ -43,7 +44,7 @@ function lagMs(world: World, machine = 1): number {
 }
 
 function newWorld(plan: Partial<Plan>): World {
-  return new World({ seed: 1, seats: 4, weather: weathers.calm, version: 6, ...plan });
+  return new World({ seed: 1, seats: 4, weather: weathers.calm, ...plan });
 }
 
 /** Interrupts a world right after it has drawn a job whose lanes take 1.5 s. */
@@ -68,10 +69,11 @@ describe.each(['restart', 'suspension'] as const)('after a %s', (kind) => {
     (outageMs) => expect(runOutage(newWorld({}), outageMs, kind)).toEqual(recovered),
   );
 
-  test('a pause of three seconds needs no jump, and has the same effect as under rules 5', () => {
-    const outcome = runOutage(newWorld({}), 3_000, kind);
+  test('a pause of three seconds needs no jump', () => {
+    const world = newWorld({});
+    const outcome = runOutage(world, 3_000, kind);
     expect(outcome).toMatchObject({ isCurrent: true, state: 'settled' });
-    expect(outcome).toEqual(runOutage(newWorld({ version: 5 }), 3_000, kind));
+    expect(new StateCursor(world.nodes[1]!.state!.final.map).skippedMs()).toBe(0);
   });
 });
 
@@ -85,11 +87,6 @@ test.each([1, 2, 3])(
     });
   },
 );
-
-test('rules 5 are still behind when rules 6 have recovered', () => {
-  const after = (version: number) => runOutage(newWorld({ version }), 2 * dayMs, 'restart', 4_000);
-  expect([after(5), after(6)]).toEqual([{ ...recovered, isCurrent: false }, recovered]);
-});
 
 test('a network that switches from rules 5 while it is a year behind catches up', () => {
   const { world, top, submit, violations } = switchWorld({}, { version: 5 }, () => ({ ready: 6 }));
@@ -167,8 +164,8 @@ describe('a hostile leader', () => {
 describe('tables and machines', () => {
   const one: MixedCase = {
     seed: 1,
-    version: 6,
-    target: 6,
+    version: defaultRules,
+    target: defaultRules,
     weather: 'calm',
     role: 'lying',
     crashes: false,
@@ -226,7 +223,7 @@ describe('tables and machines', () => {
 });
 
 test('an accusation that waits during a jump gets a new deadline', () => {
-  const lab = laboratory(4, 1, 6, { epochMs: dayMs });
+  const lab = laboratory(4, 1, defaultRules, { epochMs: dayMs });
   const replica = lone(lab, { machine: realMachine });
   const deadlines = (): number[] =>
     [...replica.state().pool.transactions.waiting.values()].map((one) => one.transaction.latestMs);

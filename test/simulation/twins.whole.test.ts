@@ -17,7 +17,7 @@ const twins: readonly Twin[] = [
         by: '2 * Math.floor((n - 1) / 3)',
       },
     ],
-    one: { ...calm, version: 2 },
+    one: calm,
     plan: halves,
     pattern: /SIM1 agreement/,
   },

@@ -79,12 +79,6 @@ describe('a lone write', () => {
     },
   );
 
-  test('takes more than ten hops and three blocks under rules 6', () => {
-    const lone = start({ version: 6 }).lone(7);
-    expect(median(lone.map(({ ms }) => ms))).toBeGreaterThan(10 * hopMs);
-    expect(median(lone.map(({ blocks }) => blocks))).toBeGreaterThanOrEqual(3);
-  });
-
   test.each([
     [4, 2],
     [10, 4],

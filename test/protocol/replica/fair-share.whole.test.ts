@@ -14,12 +14,13 @@ import {
   pruneTransactions,
   tryTransaction,
 } from '../../../protocol/replica/transaction-pool.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { signedTransfer } from '../../support/ledger/transactions.ts';
 import { idle, MachineWorld } from '../../support/machines/world.ts';
 
 /** The longest wait of four messages for an answer, in blocks. Infinite if one fails. */
-function longestWait(version: number, flood: number, sender = 2): number {
-  const world = new MachineWorld(4, 1, { version });
+function longestWait(flood: number, sender = 2): number {
+  const world = new MachineWorld(4, 1, { version: defaultRules });
   const { owner, admin } = world.create(({ reply, value }) => ({
     ...idle,
     sends: reply ? [{ to: reply, method: 'answer', value }] : [],
@@ -37,11 +38,10 @@ function longestWait(version: number, flood: number, sender = 2): number {
         count > 1 ? { reply: null } : {},
       ),
     );
-    const pay = version === 4 ? { priceMax: 10n ** 5n } : {};
     const changes = {
       nonce: nonce++,
       actions: sends.map((one) => ({ kind: 'update', ...emptyUpdate, sends: [one] }) as const),
-      ...pay,
+      priceMax: 10n ** 5n,
     };
     const signed = signedTransfer(world.keys.account(account), owner.to, world.tip, changes);
     insertTransaction(pool, signed, false, tryTransaction(world.tip, signed, world.rules));
@@ -67,12 +67,12 @@ function longestWait(version: number, flood: number, sender = 2): number {
   return waits.length === 4 ? Math.max(...waits) : Number.POSITIVE_INFINITY;
 }
 
-test.each([3, 4])('a flood at most doubles the wait of another sender: rules %i', (version) => {
-  const alone = longestWait(version, 0);
+test('a flood at most doubles the wait of another sender', () => {
+  const alone = longestWait(0);
   expect(alone).toBeLessThan(6);
-  expect(longestWait(version, 100)).toBeLessThanOrEqual(2 * alone);
+  expect(longestWait(400)).toBeLessThanOrEqual(2 * alone);
 });
 
 test('control: messages from the flooding account itself wait longer or fail', () => {
-  expect(longestWait(3, 100, 1)).toBeGreaterThan(2 * longestWait(3, 0, 1));
+  expect(longestWait(400, 1)).toBeGreaterThan(2 * longestWait(0, 1));
 });

@@ -15,7 +15,7 @@ import { reachEveryLine } from '../../support/spec/lines.ts';
 
 reachEveryLine('replica', linesElsewhere('replica', [[79, 79]]));
 
-const network = simulatedNetwork(4, 1, 2);
+const network = simulatedNetwork(4, 1);
 const chain = genesisChain(network.rules);
 let nonce = 0n;
 const job = (fee: bigint, submitter: number) =>

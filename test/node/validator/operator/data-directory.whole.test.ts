@@ -211,7 +211,7 @@ async function untilJournalHasBatches(node: AnwansiNode): Promise<void> {
 }
 
 beforeAll(async () => {
-  machines = await createMachines(4, { changes: { version: 6 } });
+  machines = await createMachines(4);
   directory = machines.directoryOf(seat);
   backup = join(machines.root, 'backup');
   const paths = await operatorPaths(directory);
