@@ -84,7 +84,7 @@ function outageRow(): Row {
     ),
   );
   const waves = outages.map((outage) => {
-    const end = endOf({ ...outage, version: defaultRules });
+    const end = endOf(outage);
     if (end.state !== 'settled') throw new Error(`after an outage a job is ${end.state}`);
     return end.waves;
   });

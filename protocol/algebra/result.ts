@@ -52,9 +52,7 @@ export const itemOutcomes = ['ok', ...itemFailureClasses] as const;
 
 /** How a subtask was executed, in packed form because it may have 2^20 items. */
 export type PackedTrace = {
-  readonly subtask: number;
   readonly first: number;
-  readonly plan: readonly number[] | Int32Array;
   /** For each item: 0 if it was not run, otherwise 1 + the index of its outcome in `itemOutcomes`. */
   readonly states: Uint8Array;
   /** 32 bytes for each item; unspecified if the item has no value. */
@@ -64,7 +62,7 @@ export type PackedTrace = {
 };
 
 /** The number of items up to the lowest failing one. Every seat maps these, whatever its order. */
-export function decidingItemCount({ states }: PackedTrace): number {
+function decidingItemCount({ states }: PackedTrace): number {
   assert(states.length > 0, 'a subtask has items');
   for (let position = 0; position < states.length; position++) {
     assert(states[position] !== 0, 'every item below the lowest failing one was mapped');

@@ -75,11 +75,6 @@ function* openDraws(chain: ChainState, refs: Iterable<LaneRef>): Generator<OpenD
   }
 }
 
-/** Lanes that a block may have drawn. */
-function drawnBy(chain: ChainState, { features }: LedgerRules): Iterable<LaneRef> {
-  return features.hiddenLanes ? new StateCursor(chain.map).drawn() : openLanes(chain);
-}
-
 /**
  * Starts the duties that a block drew for our seat. Execution may begin before the block is final, but
  * nothing about the duty is signed until then.
@@ -95,7 +90,7 @@ export function startDuties(
   const { height, timeMs, beacon: own } = chain.header;
   if (keys === null || openJobs(chain).size === 0) return;
   const cursor = new StateCursor(chain.map);
-  const refs = beacons === null ? drawnBy(chain, ledger) : openLanes(chain);
+  const refs = beacons === null ? cursor.drawn() : openLanes(chain);
   for (const { ref, record, wave, base, drawId, ...draw } of openDraws(chain, refs)) {
     const drawnHeight = base + 1;
     const beacon = drawnHeight === height ? own : beacons?.get(drawnHeight);
@@ -128,11 +123,10 @@ export function startDuties(
       beacon,
       saltKey: keys.keyedHash(saltInput(drawId, job, lane)),
       fetchTimeoutMs: Math.min(remainingMs, fetchTimeoutMs.max),
-      ...(featuresOfJob(record).hiddenLanes ? {} : { needsTranscript: true as const }),
       ...(featuresOfJob(record).paidCombines && !paysCombines(signed.job)
         ? { isRationed: true as const }
         : {}),
-      ...(hasLedgerValue(record) || (ledger.features.tables && isTableStep(cursor, job))
+      ...(hasLedgerValue(record) || isTableStep(cursor, job)
         ? { task: { map: chain.map, price: machinePrice(ledger) } }
         : {}),
     };
@@ -141,8 +135,7 @@ export function startDuties(
     state.duties.set(key, { duty, drawnHeight, execution });
     // A commit from before a restart must be revealed in time.
     const hasCommitted = state.said.has(`commit/${key}`);
-    const { countsLateResults } = laneHandlerOf(record);
-    if (wave === 0 || hasCommitted || !countsLateResults) startExecution(state, execution);
+    if (wave === 0 || hasCommitted) startExecution(state, execution);
   }
   startWaitingExecutions(state);
 }
@@ -154,7 +147,7 @@ function isTableStep(cursor: StateCursor, job: Uint8Array): boolean {
 /**
  * Sends the statements that are due for each duty, according to the final chain.
  * @param about - Only duties about this lane; null for all.
- * @see spec/protocol/replica.md R47 to R53, R73
+ * @see spec/protocol/replica.md R47, R53
  */
 export function followDuties(state: ReplicaState, about: LaneRef | null = null): void {
   if (state.duties.size === 0) return;

@@ -30,8 +30,6 @@ export type Duty = {
   readonly saltKey: Uint8Array;
   /** Milliseconds after which a blob that no peer has supplied counts as unavailable. */
   readonly fetchTimeoutMs: number;
-  /** The job has rules 1, so the seat must be able to open its work. */
-  readonly needsTranscript?: true;
   /** The job could have paid for its combines but does not, so the seat limits their fuel. */
   readonly isRationed?: true;
   /**

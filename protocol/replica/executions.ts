@@ -13,7 +13,7 @@ import type { DutyState, LaneExecution, ReplicaState } from './state.ts';
 
 /**
  * The execution that gives a new duty its outcome.
- * @param earlier - Our duties in earlier waves of the lane, if a claim does not depend on its wave.
+ * @param earlier - Our duties in earlier waves of the lane. A claim does not depend on its wave.
  * @see spec/protocol/replica.md R82
  */
 export function joinExecution(duty: Duty, earlier: readonly DutyState[]): LaneExecution {

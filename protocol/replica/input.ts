@@ -1,6 +1,5 @@
 /** The inputs of a replica. */
 import type { SignedTransaction } from '../account/transaction.ts';
-import type { LaneTranscript } from '../algebra/legacy/transcript.ts';
 import type { SignedJob } from '../job/job.ts';
 import type { AbstainClass, LaneClaim } from '../job/statement.ts';
 import type { SyncResponse } from './wire.ts';
@@ -13,11 +12,7 @@ export type LaneOutcome =
   | {
       readonly kind: 'done';
       readonly claim: LaneClaim;
-      /** Only version 1 opens items; null for a lane that has no transcript. */
-      readonly transcript: LaneTranscript | null;
-      /** The root of the transcript; zeros without one. */
-      readonly workRoot: Uint8Array;
-      /** The lane's value, if it is small enough to be sent in a reveal. */
+      /** The lane's value, if it is small enough to be sent with its claim. */
       readonly inlineValue: Uint8Array | null;
     }
   | { readonly kind: 'local'; readonly class: AbstainClass };

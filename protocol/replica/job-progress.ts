@@ -25,8 +25,9 @@ export function describeJob(
   const record = cursor.job(id);
   if (record === null) return null;
   const { plan } = record;
-  if (plan === null || record.ended !== null) return { record, lanes: [], bound: one };
   const { progress } = laneHandlerOf(record);
+  if (plan === null || record.ended !== null || progress === null)
+    return { record, lanes: [], bound: one };
   const lanes = Array.from({ length: plan.lanes }, (_, lane) =>
     progress(cursor, { job: id, lane }, record, rules),
   );

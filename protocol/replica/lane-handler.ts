@@ -20,8 +20,6 @@ export type LaneHandler = {
   readonly isPast: (cursor: StateCursor, statement: Statement) => boolean;
   /** The waves in which drawn seats still have work to do, at a chain time. */
   readonly openWaves: (cursor: StateCursor, ref: LaneRef, timeMs: number) => readonly OpenWave[];
-  /** Whether a result counts after its wave's deadline, so that a duty can wait for its turn. */
-  readonly countsLateResults: boolean;
   /** Passes the statements that are due for a duty to `say`. Returns whether the duty continues. */
   readonly follow: (
     state: ReplicaState,
@@ -29,12 +27,15 @@ export type LaneHandler = {
     final: FinalJob,
     say: (statement: Statement) => void,
   ) => boolean;
-  readonly progress: (
-    cursor: StateCursor,
-    ref: LaneRef,
-    record: JobRecord,
-    rules: LedgerRules,
-  ) => ProvisionalLane;
+  /** Null if the replica does not report on such lanes. */
+  readonly progress:
+    | ((
+        cursor: StateCursor,
+        ref: LaneRef,
+        record: JobRecord,
+        rules: LedgerRules,
+      ) => ProvisionalLane)
+    | null;
   /** What the next block on a chain would do with the statements in the pool. The lane may be absent. */
   readonly move: (
     state: ReplicaState,
@@ -80,7 +81,7 @@ export type OpenWave = {
 /** A block's effect on a lane: none yet, acceptance, or a change that others are waiting for. */
 export type LaneMove = 'none' | 'accepts' | 'urgent';
 
-/** The phase of a lane within its current wave. */
+/** The phase of a lane within its current wave. Only earlier releases report `opening`, under rules 1. */
 export type LanePhase = 'committing' | 'revealing' | 'opening' | 'drawing' | 'closed';
 
 /** The outcome of a lane if the currently leading claim is accepted: a value, or a failed item. */
@@ -116,13 +117,6 @@ export function subject({
 }: DutyState): Omit<Extract<Statement, { kind: 'commit' }>, 'kind' | 'digest'> {
   const { seat, job, lane, wave, drawId } = duty;
   return { seat, job, lane, wave, drawId };
-}
-
-/** The seats of a wave that still have work to do, which excludes those that missed the commits. */
-export function workingSeats({ waves, slots }: DrawnLane, wave: number): readonly number[] {
-  const isClosed = waves[wave]!.commitClose !== null;
-  const working = slots.filter((slot) => slot.wave === wave && (slot.commit !== null || !isClosed));
-  return working.map(({ seat }) => seat);
 }
 
 /**

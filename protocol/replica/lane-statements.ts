@@ -20,7 +20,7 @@ const unsigned = new Uint8Array(32);
  * the commits, or we have received a statement from every seat. A claim is only published once the
  * proofs received make it acceptable. Both conditions are evaluated on the lane as it will be when all
  * received statements are ordered.
- * @see spec/protocol/replica.md R74, R75, R76
+ * @see spec/protocol/replica.md R73, R74, R75, R76
  */
 export function followLane(
   state: ReplicaState,
@@ -34,7 +34,11 @@ export function followLane(
   const slot = lane.slots.find(({ wave, seat }) => wave === duty.wave && seat === duty.seat);
   assert(slot !== undefined, 'a draw has one set of slots');
   const isDrawnAgain = lane.slots.some((one) => one.wave > duty.wave && one.seat === duty.seat);
-  if (outcome === null) return !(slot.commit === null && isDrawnAgain);
+  if (outcome === null && slot.commit === null && isDrawnAgain) {
+    mark('R73');
+    return false;
+  }
+  if (outcome === null) return true;
   if (slot.abstained !== null || slot.equivocated) return true;
   const isLate = slot.commit === null && lane.waves[duty.wave]!.commitClose !== null;
   // The outcome is kept, because the lane may draw this seat again.

@@ -1,7 +1,7 @@
 /** What a replica does with a lane whose claims stay hidden until one is accepted. */
 import type { Statement } from '../job/statement.ts';
 import { laneTable, sameClaim } from '../lane/common.ts';
-import { acceptedClaim, lastWave, type Slot } from '../lane/lane.ts';
+import { acceptedClaim, type LaneState, lastWave, type Slot } from '../lane/lane.ts';
 import { leadingVotes } from '../lane/votes.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
@@ -16,7 +16,6 @@ import {
   type LanePhase,
   type OpenWave,
   type ProvisionalLane,
-  workingSeats,
 } from './lane-handler.ts';
 import { followLane } from './lane-statements.ts';
 import { pendingMove } from './pending-lanes.ts';
@@ -29,7 +28,6 @@ export const laneHandler: LaneHandler = {
   read: (cursor, { job, lane }) => laneEntry(cursor, job, lane).get(),
   isPast,
   openWaves,
-  countsLateResults: true,
   follow: followLane,
   progress,
   move: pendingMove,
@@ -54,6 +52,13 @@ function openWaves(cursor: StateCursor, ref: LaneRef, timeMs: number): readonly 
     const earlier = lane.waves.slice(0, wave).map((one) => one.drawId);
     return { wave, base, drawId, fetchUntilMs, seats: workingSeats(lane, wave), earlier };
   });
+}
+
+/** The seats of a wave that still have work to do, which excludes those that missed the commits. */
+function workingSeats({ waves, slots }: LaneState, wave: number): readonly number[] {
+  const isClosed = waves[wave]!.commitClose !== null;
+  const working = slots.filter((slot) => slot.wave === wave && (slot.commit !== null || !isClosed));
+  return working.map(({ seat }) => seat);
 }
 
 /** The leading claim is only known once that claim can be accepted. */

@@ -3,7 +3,7 @@
 import { type Job, jobId, type SignedJob } from '../../protocol/job/job.ts';
 import { sameClaim } from '../../protocol/lane/common.ts';
 import type { JobRecord } from '../../protocol/ledger/job-record.ts';
-import { defaultRules } from '../../protocol/versions.ts';
+import { defaultRules, oldestLiveRules, rulesVersions } from '../../protocol/versions.ts';
 import { someOf } from '../support/effort.ts';
 import type { Role } from './adversaries.ts';
 import { type Behaviour, modelClaim } from './lane.ts';
@@ -173,8 +173,8 @@ export function casesOf(
   const asked = process.env.SEED;
   const seeds = asked === undefined ? Array.from({ length: count }, (_, i) => i) : [Number(asked)];
   const groups = new Map<string, Case[]>();
-  // Outside test:long, each of the earlier rules gets one seed.
-  const allVersions = [defaultRules, 6, 5, 4, 2, 1];
+  // Outside test:long, each earlier version that is still live gets one seed.
+  const allVersions = rulesVersions.filter((version) => version >= oldestLiveRules).reverse();
   const versions = process.env.RULES === undefined ? allVersions : [Number(process.env.RULES)];
   for (const [at, version] of versions.entries())
     for (const seed of at === 0 ? seeds : someOf(seeds)) {

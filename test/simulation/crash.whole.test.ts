@@ -29,7 +29,7 @@ test('nodes do crash, and the same seed reproduces the run', () => {
 });
 
 test('a network partitioned into halves stalls, and resumes when the partition heals', () => {
-  for (const [seed, version] of [1, 1, 1, 1, 1, 2, 2, 2, 4, 4].entries()) {
+  for (let seed = 0; seed < 10; seed++) {
     const halves = {
       groups: [
         [0, 1],
@@ -38,7 +38,7 @@ test('a network partitioned into halves stalls, and resumes when the partition h
       untilMs: 20_000,
     };
     const one = { seed, seats: 4, role: 'none', weather: 'delayed' } as const;
-    const { violations, virtualMs } = runCase({ ...one, version }, { partition: halves });
+    const { violations, virtualMs } = runCase(one, { partition: halves });
     expect(violations).toEqual([]);
     expect(virtualMs).toBeGreaterThan(20_000);
     expect(virtualMs).toBeLessThan(50_000);

@@ -11,7 +11,7 @@ import {
 } from '../../protocol/job/statement.ts';
 import { itemsRoot } from '../../protocol/ledger/block.ts';
 import { type Header, proposalCodec, proposalMessage } from '../../protocol/ledger/header.ts';
-import { legacyLaneEntry } from '../../protocol/ledger/legacy/jobs.ts';
+import { laneEntry } from '../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import type { Topic } from '../../protocol/replica/input.ts';
 import type { ReplicaState } from '../../protocol/replica/state.ts';
@@ -114,7 +114,7 @@ function statement(hand: Hand, victim: ReplicaState): Uint8Array {
   const { below } = hand.chance;
   const cursor = new StateCursor(victim.final.map);
   const [open] = cursor.open();
-  const lane = open === undefined ? null : legacyLaneEntry(cursor, open, 0).get();
+  const lane = open === undefined ? null : laneEntry(cursor, open, 0).get();
   const drawId = lane?.waves.at(-1)?.drawId ?? digest();
   const wave = Math.max((lane?.waves.length ?? 1) - 1, 0);
   const at = { seat: liar(), job: open ?? digest(), lane: below(3), wave, drawId };
@@ -122,6 +122,8 @@ function statement(hand: Hand, victim: ReplicaState): Uint8Array {
   const all: readonly Statement[] = [
     { kind: 'commit', ...at, digest: digest() },
     { kind: 'abstain', ...at, class: 'timeout' },
+    { kind: 'name', ...at, salt: digest(), name: digest(), proof: digest() },
+    { kind: 'publish', ...at, claim, value: null },
     { kind: 'reveal', ...at, claim, saltKey: digest(), workRoot: digest(), value: null },
     { kind: 'open', ...at, openings: [] },
     { kind: 'commit', ...at, job: digest(), digest: digest() },

@@ -1,6 +1,6 @@
-// Goal: networks under the default rules agree and end every job, and hidden lanes make them faster.
-// Method: the same seeded worlds, checker and faults as the campaigns. Then compare the virtual time
-// from submission to settlement under versions 1 and 2.
+// Goal: networks under the default rules agree and end every job, also with a silent seat.
+// Method: the same seeded worlds, checker and faults as the campaigns. Then measure the virtual time
+// from submission to settlement.
 import { describe, expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import { defaultRules } from '../../protocol/versions.ts';
@@ -33,10 +33,10 @@ test('4 seats keep all invariants through crashes', () => {
 
 describe('time from submission to settlement', () => {
   /** The median over some seeds, in virtual milliseconds. */
-  const medianMs = (version: number, seats: number, silent: boolean): number => {
+  const medianMs = (seats: number): number => {
     const times = Array.from({ length: 9 }, (_, seed) => {
-      const roles = new Map(silent ? [[seed % seats, 'silent' as const]] : []);
-      const world = new World({ seed, seats, weather: weathers.calm, version, roles });
+      const roles = new Map([[seed % seats, 'silent' as const]]);
+      const world = new World({ seed, seats, weather: weathers.calm, roles });
       const node = world.nodes[(seed + 1) % seats]!;
       world.run(3_000 + 77 * seed, () => false);
       const signed = simulatedJob(world.network, node.state!.final.header, { subtasks: 1 });
@@ -49,24 +49,20 @@ describe('time from submission to settlement', () => {
     return times.sort((a, b) => a - b)[4]!;
   };
 
-  test.each([4, 7])('%i seats take at most 0.6 times as long as in version 1', (seats) => {
-    expect(medianMs(2, seats, false)).toBeLessThanOrEqual(0.6 * medianMs(1, seats, false));
-  });
-
   test('a job settles within two seconds with one silent seat of seven', () => {
-    expect(medianMs(2, 7, true)).toBeLessThan(2_000);
-    expect(medianMs(1, 7, true), 'in version 1 it does').toBeGreaterThan(2_000);
+    expect(medianMs(7)).toBeLessThan(2_000);
   });
 });
 
 test('lagging chain time catches up, with only heartbeat blocks while seats work', () => {
-  const world = new World({ seed: 0, seats: 4, weather: weathers.calm, version: 2 });
+  const world = new World({ seed: 0, seats: 4, weather: weathers.calm });
   const node = world.nodes[0]!;
   const signed = simulatedJob(world.network, node.state!.final.header, { slowItemMs: 10_000 });
   world.submit(0, signed, { runMs: 100_000 });
   world.run(1_000, () => false);
-  for (const one of world.nodes) one.isolatedUntil = world.elapsedMs + 30_000;
-  world.run(35_000, () => false);
+  // A longer outage would end with a jump.
+  for (const one of world.nodes) one.isolatedUntil = world.elapsedMs + 8_000;
+  world.run(12_000, () => false);
   const before = node.state!.final.header;
   world.run(20_000, () => false);
   const after = node.state!.final.header;
@@ -78,13 +74,12 @@ test('lagging chain time catches up, with only heartbeat blocks while seats work
 describe('a second wave', () => {
   /** Long enough to detect that a seat is absent. */
   const warmMs = 11_000;
-  const settled = (role: 'silent' | 'lying', runMs: number): World => {
+  const settled = (role: 'silent' | 'lying', seat: number, runMs: number): World => {
     const world = new World({
       seed: 0,
       seats: 7,
       weather: weathers.calm,
-      version: 2,
-      roles: new Map([[6, role]]),
+      roles: new Map([[seat, role]]),
     });
     const node = world.nodes[0]!;
     world.run(warmMs, () => false);
@@ -97,11 +92,11 @@ describe('a second wave', () => {
   };
 
   test('ends once it has its commits, without waiting for a heartbeat or an absent leader', () => {
-    expect(settled('silent', 30).elapsedMs - warmMs).toBeLessThan(2_400);
+    expect(settled('silent', 6, 30).elapsedMs - warmMs).toBeLessThan(2_400);
   });
 
   test('produces only heartbeat blocks while its seats work', () => {
-    const { height, view } = settled('lying', 18_000).nodes[0]!.state!.final.header;
+    const { height, view } = settled('lying', 5, 18_000).nodes[0]!.state!.final.header;
     expect(height).toBeLessThan(40);
     expect(view, 'and no leader is skipped for waiting').toBe(height);
   });

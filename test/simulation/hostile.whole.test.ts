@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { jobId } from '../../protocol/job/job.ts';
 import type { Role } from './adversaries.ts';
-import { caseOf, faultsOf, runCase } from './campaign.ts';
+import { runCase } from './campaign.ts';
 import { sizes } from './checker.ts';
 import { flood } from './flood.ts';
 import { simulatedJob } from './network.ts';
@@ -12,6 +12,7 @@ import { weathers } from './weather.ts';
 import { World } from './world.ts';
 
 const rounds = 60;
+const roundMs = 100;
 const messagesARound = 25;
 
 test.each([
@@ -21,16 +22,19 @@ test.each([
 ])('memory stays bounded in a flood on $seats seats (validated: $judged)', ({ seats, judged }) => {
   const faulty = Array.from({ length: Math.floor((seats - 1) / 3) }, (_, i) => seats - 1 - i);
   const roles = new Map(faulty.map((seat): [number, Role] => [seat, 'silent']));
-  // The flood uses the statement formats of rules 1.
-  const world = new World({ seed: 5, seats, weather: weathers.delayed, roles, version: 1 });
+  const world = new World({ seed: 5, seats, weather: weathers.delayed, roles });
   const next = flood(world.network, faulty, 5);
   const ids = [1n, 2n, 3n].map((nonce) => {
-    const signed = simulatedJob(world.network, world.nodes[0]!.state!.final.header, { nonce });
-    world.submit(0, signed);
+    const signed = simulatedJob(world.network, world.nodes[0]!.state!.final.header, {
+      nonce,
+      slowItemMs: 2_000,
+    });
+    // The jobs stay open during the whole flood.
+    world.submit(0, signed, { runMs: rounds * roundMs });
     return jobId(signed.job);
   });
   for (let round = 0; round < rounds; round++) {
-    world.run(100, () => false);
+    world.run(roundMs, () => false);
     for (const { seat, state } of world.honest())
       for (let i = 0; i < messagesARound; i++) {
         const [topic, bytes] = next(state!);
@@ -58,22 +62,13 @@ test.each(['withholding', 'forging', 'equivocating'] as const)(
   'leaders that are %s break no invariant, and every job ends',
   (role) => {
     for (const seats of [4, 7])
-      for (const [seed, version] of [1, 1, 1, 1, 2, 2, 4, 4].entries()) {
-        const { violations, ends } = runCase({ seed, seats, role, weather: 'shuffled', version });
+      for (let seed = 0; seed < 8; seed++) {
+        const { violations, ends } = runCase({ seed, seats, role, weather: 'shuffled' });
         expect(violations, `seed ${seed}`).toEqual([]);
         expect(ends).not.toContain(null);
       }
   },
 );
-
-test('rules 2 keep all invariants for every faulty role and network condition, and with crashes', () => {
-  const cases = Array.from({ length: 35 }, (_, seed) => ({
-    ...caseOf(seed % 25, 4),
-    version: 2,
-    crashes: seed >= 25,
-  }));
-  expect(faultsOf(cases)).toEqual([]);
-});
 
 test('honest replicas refuse a forged state root with BLOCK_STATE_ROOT', () => {
   const refused = new Set<string>();

@@ -8,7 +8,7 @@ import type { AbstainClass, LaneClaim } from '../../protocol/job/statement.ts';
 import { blobCid } from '../../protocol/merkle/blob.ts';
 import type { Duty } from '../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../protocol/replica/input.ts';
-import { laneTranscript, subtaskWork } from '../support/lane/work-commitments.ts';
+import { resultOfTrace, type SubtaskTrace } from '../support/lane/work-commitments.ts';
 
 /** The value of an item of a simulated job. */
 export function simulatedValue(item: number): number {
@@ -56,13 +56,23 @@ export function simulateLane(
   lie: Lie | null = null,
 ): LaneOutcome {
   if (behaviour.abstain !== undefined) return { kind: 'local', class: behaviour.abstain };
+  const { claim, value } = traceLane(duty, behaviour, lie);
+  return { kind: 'done', claim, inlineValue: value };
+}
+
+/** Runs a lane, and also returns how each subtask went, from which a seat of rules 1 builds its transcript. */
+export function traceLane(
+  duty: Pick<Duty, 'signed' | 'job' | 'lane' | 'lanes' | 'beacon' | 'wave' | 'seat'>,
+  behaviour: Behaviour,
+  lie: Lie | null = null,
+): { claim: LaneClaim; value: Uint8Array | null; traces: readonly SubtaskTrace[] } {
   const { job } = duty.signed;
   const items = itemCount(job);
   const failing = behaviour.failing ?? items;
   const leaves: LaneLeaf[] = [];
   let laneSum = lie === 'value' ? 1 : 0;
   let mapFuel = lie === 'fuel' ? -1n : 0n;
-  const works = laneSubtasks(job.subtasks, duty.lanes, duty.lane).map((subtask) => {
+  const traces = laneSubtasks(job.subtasks, duty.lanes, duty.lane).map((subtask) => {
     const { first, end } = subtaskItems(items, job.subtasks, subtask);
     const { beacon, wave, seat } = duty;
     const seed = noiseSeed({ beacon, job: duty.job, subtask, wave, seat });
@@ -83,25 +93,21 @@ export function simulateLane(
         : ({ ok: true, valueHash: sha256(uint64(simulatedValue(first + place))) } as const),
     );
     const trace = { subtask, first, plan, items: results, folds: failed ? null : folds };
-    const work = subtaskWork(trace, duty.saltKey);
     laneSum += stack[0]!;
     mapFuel += simulatedSum(job, first, end, Math.max(first, failing));
-    leaves.push({ subtask, result: work.result });
-    return work;
+    leaves.push({ subtask, result: resultOfTrace(trace) });
+    return trace;
   });
   const failed = leaves.some(({ result }) => !result.ok);
-  const transcript = laneTranscript(works);
   const value = uint64(laneSum);
   return {
-    kind: 'done',
     claim: { laneRoot: laneRoot(leaves), valueCid: failed ? null : blobCid(value), mapFuel },
-    transcript,
-    workRoot: transcript.workRoot,
-    inlineValue: failed ? null : value,
+    value: failed ? null : value,
+    traces,
   };
 }
 
-/** The expected claim of a lane, from plain sums in index order, without noise, transcript or seat. */
+/** The expected claim of a lane, from plain sums in index order, without noise or seat. */
 export function modelClaim(
   job: Job,
   { failing = Number.POSITIVE_INFINITY }: Behaviour,

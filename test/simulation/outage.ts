@@ -2,8 +2,6 @@
 
 import { jobId } from '../../protocol/job/job.ts';
 import { genesisChain } from '../../protocol/ledger/chain.ts';
-import { defaultRules } from '../../protocol/versions.ts';
-import { type Machine, realMachine } from './machine.ts';
 import { simulatedJob } from './network.ts';
 import { weathers } from './weather.ts';
 import { World } from './world.ts';
@@ -12,24 +10,18 @@ export type Outage = {
   readonly seats: number;
   readonly seconds: number;
   readonly drawn: boolean;
-  readonly version?: number;
 };
 
 /**
  * Runs a job whose lanes take 1.5 s through an outage that starts before or after the draw. Returns how
  * the job ended, and how long after the outage.
  */
-export function endOf(
-  { seats, seconds, drawn, version = defaultRules }: Outage,
-  machine: Machine = realMachine,
-) {
-  const world = new World({ seed: 1, seats, weather: weathers.calm, machine, version });
-  // Version 2 sizes its windows by the time that a job declares: six items take 1.5 s.
-  const signed = simulatedJob(
-    world.network,
-    genesisChain(world.network.rules).header,
-    version === 1 ? {} : { slowItemMs: 250 },
-  );
+export function endOf({ seats, seconds, drawn }: Outage) {
+  const world = new World({ seed: 1, seats, weather: weathers.calm });
+  // Windows depend on the time that a job declares: six items take 1.5 s.
+  const signed = simulatedJob(world.network, genesisChain(world.network.rules).header, {
+    slowItemMs: 250,
+  });
   const id = jobId(signed.job);
   const node = world.nodes[0]!;
   const record = () => world.jobState(node, id);

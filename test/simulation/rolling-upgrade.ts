@@ -8,6 +8,7 @@ import { hex } from '../../protocol/bytes.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
 import { faultyMax } from '../../protocol/params.ts';
 import { type Role, roles } from './adversaries.ts';
+import { addLegacySeats } from './legacy-seat.ts';
 import type { Machine } from './machine.ts';
 import { chance } from './random.ts';
 import { type SwitchWorld, switchWorld } from './switch.ts';
@@ -51,11 +52,13 @@ export function rollingCaseOf(seed: number): RollingCase {
 export function rollingWorld(one: RollingCase, machine?: Machine): SwitchWorld {
   const { version, hasEpochs, seats, role } = one;
   const honestCount = seats - (role === 'none' ? 0 : faultyMax(seats));
-  return switchWorld(
+  const scene = switchWorld(
     { ...one, epochs: 8 },
     { version, newcomers: 0, ...(!hasEpochs && { genesis: {} }), ...(machine && { machine }) },
     (at) => (at < honestCount ? { release: 'last', ready: null } : { ready: 8 }),
   );
+  addLegacySeats(scene.world, (at) => scene.operators[at]!.release === 'last');
+  return scene;
 }
 
 export function runRolling(one: RollingCase, machine?: Machine): RollingOutcome {

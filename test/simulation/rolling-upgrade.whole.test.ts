@@ -3,6 +3,7 @@
 // Method: seeded worlds of real replicas in virtual time, whose machines know different versions. Planted bugs must be caught.
 import { expect, test } from 'vitest';
 import { fixedTermMs } from '../../protocol/ledger/epochs/switch.ts';
+import { StateCursor } from '../../protocol/ledger/state.ts';
 import { rounds, seedsUpTo } from '../support/effort.ts';
 import type { Machine } from './machine.ts';
 import { loadMachine } from './mutant.ts';
@@ -61,6 +62,17 @@ test.each([
   install(scene, 3);
   wait(scene, 30_000);
   expect([versionsOf(scene), scene.violations()]).toEqual([[8, 8, 8, 8], []]);
+});
+
+test('an upgraded seat leaves the work and the fees of rules 1 to the others', () => {
+  const scene = rollingWorld(calm);
+  install(scene, 0, 1);
+  expect(settlesJob(scene)).toBe(true);
+  const { final, rules } = scene.world.nodes[0]!.state!;
+  const tokens = rules.ledger.seats.map(({ publicKey }) =>
+    new StateCursor(final.map).tokens(publicKey),
+  );
+  expect(tokens.map((some) => some > 0n)).toEqual([false, false, true, true]);
 });
 
 test('without epochs, rules 7 stay until all four agree, and a withdrawn agreement expires', () => {

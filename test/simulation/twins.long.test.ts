@@ -8,21 +8,14 @@ const twins: readonly Twin[] = [
     name: 'a plain majority accepts what K liars say',
     cuts: [
       {
-        file: 'lane/legacy/votes.ts',
-        text: 'count >= table.needed(place + 1 - count)',
-        by: '2 * count > lane.slots.length',
+        file: 'lane/votes.ts',
+        text: 'votes >= table.needed(place + 1 - votes)',
+        by: '2 * votes > lane.slots.length',
       },
     ],
-    one: { version: 1, seats: 7, role: 'lying', weather: 'calm' },
+    one: { seats: 7, role: 'lying', weather: 'calm' },
     pattern: /SIM12 soundness/,
     from: 13,
-  },
-  {
-    name: 'a claim that is the same with another fuel lets a minority set what is paid',
-    cuts: [{ file: 'lane/common.ts', text: '    a.mapFuel === b.mapFuel &&\n', by: '' }],
-    one: { version: 1, seats: 7, role: 'miscounting', weather: 'calm' },
-    pattern: /SIM12 soundness/,
-    from: 2,
   },
   {
     name: 'replicas that say nothing twice get stuck',
@@ -38,7 +31,7 @@ const twins: readonly Twin[] = [
         by: '',
       },
     ],
-    one: { version: 1, seats: 4, role: 'silent', weather: 'lossy' },
+    one: { seats: 4, role: 'silent', weather: 'lossy' },
     pattern: /SIM20 progress/,
   },
 ];

@@ -119,7 +119,7 @@ function orderedView(node: AnwansiNode, id: Uint8Array, job: ProvisionalJob, now
 /** The provisional result, and how much of the job it covers; null if there is none. */
 function provisionalView({ record, lanes, bound }: ProvisionalJob): JobView['provisional'] {
   const { plan, ended, items, subtasks } = record;
-  if (ended !== null || plan === null) return null;
+  if (ended !== null || plan === null || lanes.length === 0) return null;
   const covered = lanes.filter(({ leading }) => leading !== null);
   return {
     bound: boundText(bound, plan),
@@ -295,6 +295,8 @@ export function awaitedText(
  * @param chainMs - Time of the final block; deadlines before it are shown as passed.
  */
 function awaitsSentence(job: ProvisionalJob, chainMs: number): string | null {
+  if (laneKindOf(job.record) === 'legacy')
+    return 'Awaits validators of an earlier release, or the upgrade of the network, which refunds the job.';
   const waits = waitsOf(job.lanes);
   if (waits.length === 0) return null;
   const named = waits.slice(0, waitsNamedMax).map((wait) => waitText(wait, job, chainMs));

@@ -57,7 +57,6 @@ export function fleetLanes(deps: NodeDeps, fleet: Fleet): FleetLanes {
     areCachesClear: fleet.areCachesClear,
     lane: (duty) => {
       const { job } = duty.signed;
-      // This is the window under rules 2. The window under rules 1 is longer.
       const workMs = 2 * job.slowItemMs * Math.ceil(itemCount(job) / duty.lanes);
       const { executor, testimonies } = fleet.lane({
         nameAt: (at) => subtaskName(duty, duty.lane + at * duty.lanes),

@@ -1,7 +1,6 @@
 /** Opens the resources that a node needs before it runs: store, blobs and network. */
 
 import { join } from 'node:path';
-import { transcriptWriter } from '../../../protocol/algebra/legacy/transcript.ts';
 import { type Hex, hex } from '../../../protocol/bytes.ts';
 import type { Certificate } from '../../../protocol/consensus/message.ts';
 import type { Signer } from '../../../protocol/crypto/signature.ts';
@@ -349,7 +348,6 @@ export function laneDeps(deps: NodeDeps, duty: Duty): LaneDeps {
       tell(deps, { kind: 'progress', job: hex(duty.job), seat: duty.seat, items }),
     keep: (cid) => keepResult(deps, hex(duty.job), cid),
     outputs: deps.outputs,
-    ...(duty.needsTranscript && { startTranscript: transcriptWriter }),
     tables: deps.tables.lane,
     lie: options.fault === 'wrong-result',
     refused: options.unchecked

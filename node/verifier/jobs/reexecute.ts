@@ -49,7 +49,7 @@ function isUndecided(claimed: SubtaskResult, own: SubtaskResult, program: Uint8A
 }
 
 async function runTask(
-  { subtask, first, end }: ReexecutionTask,
+  { first, end }: ReexecutionTask,
   programPath: string,
   { parameters, input, fuelItem, fuelCombine }: Job,
   sources: readonly string[],
@@ -72,5 +72,5 @@ async function runTask(
   const outcome = await executor.runSubtask(run, signal);
   if (outcome.kind === 'local') return null;
   const { states, hashes, folds, mapFuel } = outcome;
-  return { result: subtaskResult({ subtask, first, plan, states, hashes, folds }), mapFuel };
+  return { result: subtaskResult({ first, states, hashes, folds }), mapFuel };
 }

@@ -1,5 +1,5 @@
 /**
- * A seat's commitment to its work on a lane, which only rules 1 use.
+ * Checks a seat's commitment to its work on a lane, which only rules 1 use.
  *
  * The *transcript* has two trees for each subtask (`work.ts`), and *workRoot* is the root over all of
  * them. A seat commits to workRoot before anybody reveals a result. A seat that is drawn in a later
@@ -7,62 +7,12 @@
  *
  * The rules are in spec/protocol/legacy.md.
  */
-import { assert, mark } from '../../assert.ts';
+import { mark } from '../../assert.ts';
 import { fixedBytes, nullable, oneOf, type ShapeOf, struct, uint } from '../../codec/schema.ts';
-import type { Digest } from '../../crypto/hash.ts';
-import { leafHash, listProofShape, verifyInclusion } from '../../merkle/list.ts';
-import { type LeafHasher, type ListTree, listTreeStretches, treeProof } from '../../merkle/tree.ts';
+import { listProofShape, verifyInclusion } from '../../merkle/list.ts';
 import { digestBytes, itemCountMax, subtaskCountMax } from '../../params.ts';
-import type { Resumable } from '../../steps.ts';
-import { itemOutcomes, type PackedTrace } from '../result.ts';
-import {
-  itemLeaf,
-  itemLeafHasher,
-  itemOf,
-  leafOfWork,
-  type SubtaskWork,
-  subtaskWorkStretches,
-  workLeaf,
-} from './work.ts';
-
-/** A seat's work on its lane. */
-export type LaneTranscript = {
-  /** One for each subtask of the lane, in ascending order. */
-  readonly works: readonly SubtaskWork[];
-  readonly workTree: ListTree;
-  readonly workRoot: Digest;
-};
-
-/** Builds a transcript while a lane runs. Subtasks are added in ascending order. */
-export type TranscriptWriter = {
-  readonly add: (trace: PackedTrace) => Resumable<void>;
-  readonly finish: () => Resumable<LaneTranscript>;
-};
-
-export function transcriptWriter(saltKey: Uint8Array): TranscriptWriter {
-  const works: SubtaskWork[] = [];
-  return {
-    *add(trace) {
-      works.push(yield* subtaskWorkStretches(trace, saltKey));
-    },
-    finish: () => laneTranscriptStretches(works),
-  };
-}
-
-/** Commits to the subtasks of a lane, in ascending order. @see spec/protocol/legacy.md N18 */
-export function* laneTranscriptStretches(works: readonly SubtaskWork[]): Resumable<LaneTranscript> {
-  assert(
-    works.every((work, at) => at === 0 || works[at - 1]!.subtask < work.subtask),
-    'the subtasks of a lane rise',
-  );
-  mark('N18');
-  const workTree = yield* listTreeStretches(works.length, workLeafHasher(works));
-  return { works, workTree, workRoot: workTree.root };
-}
-
-function workLeafHasher(works: readonly SubtaskWork[]): LeafHasher {
-  return (index, target, at) => target.set(leafHash(leafOfWork(works[index]!)), at);
-}
+import { itemOutcomes } from '../result.ts';
+import { itemLeaf, workLeaf } from './work.ts';
 
 /**
  * The encoding of an opening. It has no salts, because they are derived from the salt key of the reveal.
@@ -87,39 +37,6 @@ export const openingShape = struct({
 
 /** One item of a transcript with its Merkle path to workRoot. */
 export type Opening = ShapeOf<typeof openingShape>;
-
-/**
- * Opens the picked item, or the lowest failing one if the picked one is above it, because the seat did
- * not commit to the items above it. Rehashes about 64 leaves of each tree, never the whole tree.
- * @see spec/protocol/legacy.md N19, N20
- */
-export function openItem(
-  { works, workTree }: LaneTranscript,
-  subtask: number,
-  item: number,
-): Opening {
-  const at = works.findIndex((work) => work.subtask === subtask);
-  const work = works[at];
-  assert(work !== undefined && item >= work.first, 'an opened item is of the lane');
-  const { first, committed, treeA, rootA, rootB } = work;
-  const position = Math.min(item - first, committed - 1);
-  const opened = itemOf(work, position);
-  const picked = item - first < committed;
-  assert(picked || !opened.ok, 'an opened item is of its subtask');
-  mark(picked ? 'N19' : 'N20');
-  return {
-    subtask,
-    item: first + position,
-    outcome: opened.ok ? 'ok' : opened.class,
-    valueHash: opened.ok ? opened.valueHash : null,
-    committed,
-    rootA,
-    itemPath: treeProof(treeA, position, itemLeafHasher(work)),
-    rootB,
-    subtaskValueHash: work.result.ok ? work.result.valueHash : null,
-    workPath: treeProof(workTree, at, workLeafHasher(works)),
-  };
-}
 
 /** Items `first..end - 1` of one subtask of a lane. */
 export type SubtaskSize = {

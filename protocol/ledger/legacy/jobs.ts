@@ -49,10 +49,6 @@ export function legacyLaneEntry(
   return cursor.place(legacyLaneCodec, stateKeys.lane(job, lane));
 }
 
-export function endedLegacyLanes(job: EndedJob): readonly LegacyLane[] {
-  return job.lanes;
-}
-
 /**
  * Draws wave 0 of every job of the parent block from the beacon of this one.
  * @see spec/protocol/ledger.md L19

@@ -11,7 +11,6 @@ export const certifiedHandler: LaneHandler = {
   read: () => null,
   isPast: () => true,
   openWaves: () => [],
-  countsLateResults: true,
   follow: () => false,
   move: () => 'none',
   routing: null,

@@ -12,12 +12,11 @@ import {
 } from '../../../protocol/algebra/execution-order.ts';
 import {
   type Opening,
-  openItem,
   openingShape,
   type SubtaskSize,
   verifyOpening,
 } from '../../../protocol/algebra/legacy/transcript.ts';
-import { itemLeaf, itemSalt, leafOfWork, workLeaf } from '../../../protocol/algebra/legacy/work.ts';
+import { itemLeaf, itemSalt, workLeaf } from '../../../protocol/algebra/legacy/work.ts';
 import {
   type ItemResult,
   itemFailureClasses,
@@ -33,6 +32,8 @@ import { hash, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { inclusionProof, listRoot, verifyInclusion } from '../../../protocol/merkle/list.ts';
 import {
   laneTranscript,
+  leafOfWork,
+  openItem,
   type SubtaskTrace,
   subtaskWork,
 } from '../../support/lane/work-commitments.ts';

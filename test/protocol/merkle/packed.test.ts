@@ -1,12 +1,11 @@
-// Goal: packed trees, lists and messages give the same bytes as plain ones, incrementally or at once.
+// Goal: packed trees and lists give the same bytes as plain ones, incrementally or at once.
 // Method: the plain functions are the oracle, on all sizes around the blocks and on mutated bytes.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { foldPlan, foldPlanStretches } from '../../../protocol/algebra/execution-order.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
-import { hashFrame } from '../../../protocol/crypto/frame.ts';
-import { hash, sha256, uint64 } from '../../../protocol/crypto/hash.ts';
+import { sha256, uint64 } from '../../../protocol/crypto/hash.ts';
 import { stream } from '../../../protocol/crypto/stream.ts';
 import {
   isListBlob,
@@ -133,23 +132,6 @@ describe('a packed list', () => {
     expect(counted(readListStretches(cid, other)).stops).toBeGreaterThan(5);
     expect(counted(readListStretches(cid, other)).stops, 'the second time').toBe(2);
   });
-});
-
-test('a frame gives the hash of its parts', () => {
-  const part = fc.uint8Array({ minLength: 32, maxLength: 32 });
-  fc.assert(
-    fc.property(part, part, fc.maxSafeNat(), (a, b, n) => {
-      const frame = hashFrame('tree-a', [32, 8, 32]);
-      frame.put(0, b);
-      expect(frame.hash()).toEqual(hash('tree-a', b, 0, new Uint8Array(32)));
-      frame.put(0, new Uint8Array([...b, ...a]), 32);
-      frame.putInteger(1, n);
-      frame.put(2, b);
-      expect(frame.hash()).toEqual(hash('tree-a', a, n, b));
-      expect(() => frame.put(2, b, 1)).toThrow('length');
-      expect(() => frame.putInteger(0, n)).toThrow('8 bytes');
-    }),
-  );
 });
 
 test('plans and shuffles are the same when computed incrementally', () => {

@@ -3,7 +3,7 @@
 // Method: run one replica in a harness that holds all keys, and complete worlds for later waves.
 
 import { describe, expect, test } from 'vitest';
-import { type Hex, hex } from '../../../protocol/bytes.ts';
+import { hex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId } from '../../../protocol/job/job.ts';
 import {
@@ -14,20 +14,24 @@ import {
 } from '../../../protocol/job/statement.ts';
 import type { BlockItem } from '../../../protocol/ledger/block.ts';
 import type { ChainState } from '../../../protocol/ledger/chain.ts';
+import { devParameters } from '../../../protocol/ledger/genesis.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { openDrawHeights } from '../../../protocol/replica/duty.ts';
 import type { Duty, Effect } from '../../../protocol/replica/effect.ts';
 import type { LaneOutcome } from '../../../protocol/replica/input.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runCase } from '../../simulation/campaign.ts';
 import { simulateLane } from '../../simulation/lane.ts';
 import { type ComputedValue, laboratory, linesBut, lone, only } from '../../simulation/lone.ts';
 import { simulatedJob } from '../../simulation/network.ts';
 import { reachEveryLine } from '../../support/spec/lines.ts';
 
-reachEveryLine('replica', linesBut(46, 54));
+const { R73: _, ...elsewhere } = linesBut(46, 54);
+reachEveryLine('replica', elsewhere);
 
-const lab = laboratory(7, 1, 1);
+const lab = laboratory(7, 1, defaultRules, { parameters: devParameters });
 const { network, genesis, block } = lab;
 const signed = simulatedJob(network, genesis.header, { subtasks: 1 });
 const id = jobId(signed.job);
@@ -49,7 +53,7 @@ const scene = (() => {
   for (let seat = 0; seat < 7; seat++) {
     const ordered = next(genesis, seat, [{ kind: 'job', signed }]);
     const drawn = next(ordered.chain, seat);
-    const lane = legacyLaneEntry(new StateCursor(drawn.chain.map), id, 0).existing();
+    const lane = laneEntry(new StateCursor(drawn.chain.map), id, 0).existing();
     if (lane.slots.some((slot) => slot.seat === seat)) return { seat, ordered, drawn, lane };
   }
   throw new Error('no seat is drawn in its own scene');
@@ -103,13 +107,13 @@ describe('a duty', () => {
     expect(said(final)).toHaveLength(1);
     const [again] = said(one.tick(1_000));
     expect(again).toEqual(said(final)[0]);
-    // The block that orders all commits closes the phase; once it is final, the reveal follows.
+    // The block that orders all commits closes the phase; once it is final, the name follows.
     const own: BlockItem = { kind: 'statement', signed: said(final)[0]! };
     const committed = next(drawn.chain, seat, [...otherCommits, own]);
     expect(committed.sealed.items).toHaveLength(otherCommits.length + 1);
     expect(logged(one.shown(committed))).toEqual([]);
-    expect(logged(one.settle(committed))).toEqual(['reveal']);
-    expect(said(one.tick(1_000)).map(({ statement }) => statement.kind)).toEqual(['reveal']);
+    expect(logged(one.settle(committed))).toEqual(['name']);
+    expect(said(one.tick(1_000)).map(({ statement }) => statement.kind)).toEqual(['name']);
     // A second outcome changes nothing.
     one.feed({ kind: 'executed', key: duty.key, outcome: { kind: 'local', class: 'timeout' } });
     expect(one.state().said.size).toBe(2);
@@ -130,55 +134,23 @@ describe('a duty', () => {
     expect(said(two.tick(1_000))).toEqual(said(effects));
   });
 
-  /** A duty that is still running when its commit phase has closed. */
-  function lateReplica() {
-    const { one, duty } = drawnReplica();
-    one.settle(drawn);
-    let chain = drawn.chain;
-    const effects: Effect[] = [];
-    const closed = () =>
-      legacyLaneEntry(new StateCursor(chain.map), id, 0).get()?.waves[0]?.commitClose ?? null;
-    for (let i = 0; i < 6 && closed() === null; i++) {
-      const made = next(chain, seat, i === 0 ? otherCommits : [], 4_000);
-      one.tick(4_000);
-      effects.push(...one.settle(made));
-      chain = made.chain;
-    }
-    expect(closed()).not.toBeNull();
-    expect(only(effects, 'forget')).toEqual([]);
-    return { one, duty };
-  }
-
-  test('whose outcome arrives after the commit phase ends without a statement', () => {
-    const { one, duty } = lateReplica();
-    const late = one.feed({ kind: 'executed', key: duty.key, outcome: outcomeOf(duty) });
-    expect(logged(late)).toEqual([]);
-    expect(only(late, 'forget')).toEqual([{ kind: 'forget', key: duty.key }]);
-  });
-
-  test('that cannot be run abstains even after the commit phase', () => {
-    const { one, duty } = lateReplica();
-    const outcome = { kind: 'local', class: 'timeout' } as const;
-    expect(logged(one.feed({ kind: 'executed', key: duty.key, outcome }))).toEqual(['abstain']);
-  });
-
   test('that is late ends when its seat is drawn again for the lane', () => {
     const { one, duty } = drawnReplica();
     one.settle(drawn);
     const begun: Duty[] = [];
-    const forgotten: string[] = [];
     for (let { chain } = drawn; begun.length === 0; ) {
       const made = next(chain, seat, [], 4_000);
       one.tick(4_000);
       const effects = one.settle(made);
-      begun.push(...only(effects, 'execute').map((effect) => effect.duty));
-      forgotten.push(...only(effects, 'forget').map(({ key }) => key));
-      if (begun.length === 0) expect(forgotten).toEqual([]);
+      const duties = [...one.state().duties.values()].map((held) => held.duty);
+      begun.push(...duties.filter(({ key }) => key !== duty.key));
+      // The new duty takes over the execution.
+      expect([only(effects, 'forget'), only(effects, 'execute')]).toEqual([[], []]);
+      expect(duties).toHaveLength(1);
       chain = made.chain;
     }
     expect(begun).toMatchObject([{ seat, lane: 0 }]);
     expect(begun[0]!.wave).toBeGreaterThan(duty.wave);
-    expect(forgotten).toEqual([duty.key]);
   });
 
   test('on a losing branch is dropped without being signed', () => {
@@ -231,7 +203,7 @@ describe('after a restart', () => {
     return { duty, statements: said(effects) };
   };
 
-  test('a commit is repeated unchanged and then revealed', () => {
+  test('a commit is repeated unchanged and then named', () => {
     const { duty, statements } = committed();
     const one = lone(lab, { seat, kept: restartOf(drawn.chain, statements) });
     expect(said(one.booted)).toEqual(statements);
@@ -239,7 +211,7 @@ describe('after a restart', () => {
     expect(logged(rerun)).toEqual([]);
     const own: BlockItem = { kind: 'statement', signed: statements[0]! };
     const made = next(drawn.chain, seat, [...otherCommits, own]);
-    expect(logged(one.settle(made))).toEqual(['reveal']);
+    expect(logged(one.settle(made))).toEqual(['name']);
   });
 
   test('a failed second run does not abstain if the seat has committed', () => {
@@ -275,30 +247,45 @@ describe('after a restart', () => {
   });
 });
 
-test('seats of later waves open the items that a later beacon picks, and count only then', () => {
-  const opened = new Set<Hex>();
+test('after a job with several waves, a replica keeps nothing of it', () => {
   let waves = 0;
   for (let seed = 0; seed < 6; seed++) {
     const { world, violations, ends } = runCase({
       seed,
       seats: 4,
       role: 'silent',
-      version: 1,
       weather: 'calm',
     });
     expect(violations).toEqual([]);
     expect(ends).not.toContain(null);
-    for (const { disk, state } of world.honest()) {
-      for (const { statement } of disk.statements)
-        if (statement.kind === 'open') opened.add(hex(statement.drawId));
-      // Everything that was stored for the job is gone with it.
+    for (const { state } of world.honest())
       expect([state!.said.size, state!.duties.size, state!.jobs.size]).toEqual([0, 0, 0]);
-    }
     for (const { job } of world.nodes[0]!.clients.slice(0, 1)) {
       const record = world.jobState(world.nodes[0]!, jobId(job));
       waves = Math.max(waves, ...(record?.lanes.map((one) => one.waves.length) ?? []));
     }
   }
-  expect(opened.size).toBeGreaterThan(0);
   expect(waves).toBeGreaterThan(1);
+});
+
+test('under rules 1, a seat does no work, and repeats only what an earlier release has signed', () => {
+  const old = laboratory(4, 1, 1);
+  const job = simulatedJob(old.network, old.genesis.header, { subtasks: 1 });
+  const first = old.block(old.genesis, 1, { items: [{ kind: 'job', signed: job }] });
+  const second = old.block(first.chain, 2);
+  const cursor = new StateCursor(second.chain.map);
+  const { slots, waves } = legacyLaneEntry(cursor, jobId(job.job), 0).existing();
+  const { seat } = slots[0]!;
+  const one = lone(old, { seat });
+  const effects = [...one.settle(first), ...one.settle(second), ...one.tick(1_000)];
+  expect([only(effects, 'execute'), logged(effects)]).toEqual([[], []]);
+
+  const subject = { seat, job: jobId(job.job), lane: 0, wave: 0, drawId: waves[0]!.drawId };
+  const statement = { kind: 'commit', ...subject, digest: hash('dev', 'work') } as const;
+  const message = statementMessage(statement, old.network.rules.network);
+  const statements = [{ statement, signature: old.network.keys(seat).sign(message) }];
+  const finalCertificate = old.certificate('final', second.view, second.hash);
+  const kept = { final: second.chain, finalCertificate, statements, jobs: [job] };
+  const { booted } = lone(old, { seat, kept });
+  expect([only(booted, 'execute'), logged(booted), said(booted)]).toEqual([[], [], statements]);
 });

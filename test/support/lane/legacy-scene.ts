@@ -1,7 +1,6 @@
 /** Drives one lane manually: its draws, its seats' statements and its block ends. */
 
 import { saltInput } from '../../../protocol/algebra/execution-order.ts';
-import { openItem } from '../../../protocol/algebra/legacy/transcript.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { jobId, type SignedJob } from '../../../protocol/job/job.ts';
 import {
@@ -18,8 +17,9 @@ import { drawLegacyWave, endLegacyBlock } from '../../../protocol/lane/legacy/ph
 import type { Ordered } from '../../../protocol/lane/order.ts';
 import { genesisChain } from '../../../protocol/ledger/chain.ts';
 import { ratio } from '../../../protocol/ratio.ts';
-import { type Lie, simulatedLimits, simulateLane } from '../../simulation/lane.ts';
+import { type Lie, simulatedLimits, traceLane } from '../../simulation/lane.ts';
 import { simulatedJob, simulatedNetwork } from '../../simulation/network.ts';
+import { type LaneTranscript, laneTranscript, openItem, subtaskWork } from './work-commitments.ts';
 
 const network = simulatedNetwork(4, 0);
 const genesisHeader = genesisChain(network.rules).header;
@@ -52,7 +52,10 @@ export type SeatSetup = {
   readonly failing?: number;
 };
 
-type Work = Extract<ReturnType<typeof simulateLane>, { kind: 'done' }>;
+type Work = ReturnType<typeof traceLane> & {
+  readonly saltKey: Uint8Array;
+  readonly transcript: LaneTranscript;
+};
 
 /** A lane with its rules and the current height. */
 export class LaneScene {
@@ -128,34 +131,25 @@ export class LaneScene {
   }
 
   /** The result of a seat's execution of the lane. */
-  work(
-    seat: number,
-    { wave = this.wave, lie, failing }: SeatSetup = {},
-  ): Work & {
-    readonly saltKey: Uint8Array;
-  } {
+  work(seat: number, { wave = this.wave, lie, failing }: SeatSetup = {}): Work {
     const { drawId } = this.lane.waves[wave]!;
     const { lane, lanes } = this.rules;
     const saltKey = network.keys(seat).keyedHash(saltInput(drawId, this.job, lane));
     const beacon = hash('beacon', drawId);
     const duty = { signed: this.signed, job: this.job, lane, lanes, wave, seat, drawId, beacon };
-    const outcome = simulateLane(
-      { ...duty, key: '', saltKey, fetchTimeoutMs: 0 },
-      failing === undefined ? {} : { failing },
-      lie,
-    );
-    if (outcome.kind !== 'done') throw new Error('a simulated lane is done');
-    return { ...outcome, saltKey };
+    const traced = traceLane(duty, failing === undefined ? {} : { failing }, lie);
+    const transcript = laneTranscript(traced.traces.map((trace) => subtaskWork(trace, saltKey)));
+    return { ...traced, saltKey, transcript };
   }
 
   reveal(seat: number, options: SeatSetup = {}): Reveal & { readonly kind: 'reveal' } {
-    const { claim, saltKey, workRoot, inlineValue: value } = this.work(seat, options);
+    const { claim, saltKey, transcript, value } = this.work(seat, options);
     return {
       kind: 'reveal',
       ...this.subject(seat, options.wave),
       claim,
       saltKey,
-      workRoot,
+      workRoot: transcript.workRoot,
       value,
     };
   }
@@ -175,7 +169,7 @@ export class LaneScene {
     const beacon = openingBeacon ?? hash('beacon', 'a guess');
     const picks = pickedItems(beacon, drawId, seat, this.rules);
     const { transcript } = this.work(seat, options);
-    const openings = picks.map(({ subtask, item }) => openItem(transcript!, subtask, item));
+    const openings = picks.map(({ subtask, item }) => openItem(transcript, subtask, item));
     return { kind: 'open', ...this.subject(seat, wave), openings };
   }
 

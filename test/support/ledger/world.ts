@@ -2,7 +2,6 @@
 
 import { nativeKeys, nativeSuite, rememberingSuite } from '../../../node/base/crypto.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../../protocol/algebra/execution-order.ts';
-import { type LaneTranscript, openItem } from '../../../protocol/algebra/legacy/transcript.ts';
 import {
   type ItemFailureClass,
   type ItemResult,
@@ -59,7 +58,12 @@ import { beaconInput, nextBeacon } from '../../../protocol/sampling/beacon.ts';
 import { defaultRules, featuresOf } from '../../../protocol/versions.ts';
 import { simulatedCrypto } from '../../simulation/crypto.ts';
 import { type Lie, simulatedLimits, simulatedSum } from '../../simulation/lane.ts';
-import { laneTranscript, subtaskWork } from '../lane/work-commitments.ts';
+import {
+  type LaneTranscript,
+  laneTranscript,
+  openItem,
+  subtaskWork,
+} from '../lane/work-commitments.ts';
 import { scriptedLanes } from './certified-seats.ts';
 
 /** The keys of a world. Accounts and seats have separate keys. */

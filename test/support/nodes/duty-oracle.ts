@@ -6,15 +6,21 @@ import {
   type dutyChanges,
   readDuties,
 } from '../../../node/validator/runtime/stats/duty-history.ts';
-import { hex, unhex } from '../../../protocol/bytes.ts';
+import { hex, sameBytes, unhex } from '../../../protocol/bytes.ts';
 import { tryDecode } from '../../../protocol/codec/codec.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import type { Statement } from '../../../protocol/job/statement.ts';
-import { sameClaim } from '../../../protocol/lane/common.ts';
+import {
+  claimName,
+  claimProof,
+  type LaneClaim,
+  type Statement,
+} from '../../../protocol/job/statement.ts';
+import { acceptedClaim } from '../../../protocol/lane/lane.ts';
 import { blockItemCodec } from '../../../protocol/ledger/block.ts';
 import type { ChainState, LedgerRules } from '../../../protocol/ledger/chain.ts';
+import type { JobRecord } from '../../../protocol/ledger/job-record.ts';
 import type { EndedJob } from '../../../protocol/ledger/jobs/end.ts';
-import { legacyLaneEntry } from '../../../protocol/ledger/legacy/jobs.ts';
+import { laneEntry } from '../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../protocol/ledger/state.ts';
 import type { SealedBlock } from '../../../protocol/replica/wire.ts';
 import type { LedgerWorld } from '../ledger/world.ts';
@@ -97,6 +103,12 @@ function jobsOf({ blocks }: ChainRun): readonly Uint8Array[] {
   );
 }
 
+/** The latest record of a job, which may have left the state. */
+function recordOf({ chains, ended }: ChainRun, id: Uint8Array): JobRecord {
+  const job = ended.flat().find((one) => sameBytes(one.id, id));
+  return job?.record ?? new StateCursor(chains.at(-1)!.map).job(id)!;
+}
+
 /** Checks that each drawn slot has one row, and that each row belongs to a drawn slot. */
 function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[] {
   const faults: string[] = [];
@@ -111,9 +123,9 @@ function drawFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[]
   }
   let drawn = 0;
   for (const id of jobsOf(run)) {
-    const { plan, lanes, ended } = cursor.job(id)!;
+    const { plan, lanes, ended } = recordOf(run, id);
     for (let lane = 0; lane < (plan?.lanes ?? 0); lane++) {
-      const open = ended === null ? legacyLaneEntry(cursor, id, lane).existing() : null;
+      const open = ended === null ? laneEntry(cursor, id, lane).existing() : null;
       const waves = open === null ? lanes[lane]!.waves : open.waves;
       for (const wave of waves.keys()) {
         const slots =
@@ -158,12 +170,12 @@ function stateFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[
     const { job, lane, wave, seat, state, closedHeight } = row;
     const own = statements.get(`${job}/${lane}/${wave}/${seat}`) ?? [];
     const id = unhex(job)!;
-    const record = cursor.job(id)!;
-    const open = legacyLaneEntry(cursor, id, lane).get();
+    const record = recordOf(run, id);
+    const open = laneEntry(cursor, id, lane).get();
     const closed = record.lanes[lane];
-    const claim = closed?.claim ?? (open?.accepted == null ? null : open.claims[open.accepted]!);
+    const claim = closed?.claim ?? (open && acceptedClaim(open));
     const over = record.ended !== null || open!.outcome !== 'open';
-    const faults = possible(own, wave, claim, over).includes(state)
+    const faults = possible(own, claim, over).includes(state)
       ? []
       : [`seat ${seat} is told ${state} in wave ${wave} after ${own.map(({ kind }) => kind)}`];
     if (over !== (closedHeight !== null)) faults.push(`a row is closed with its lane: ${state}`);
@@ -173,29 +185,27 @@ function stateFaults(run: ChainRun, rows: readonly DutyView[]): readonly string[
   });
 }
 
-type Claim = Parameters<typeof sameClaim>[0] | null;
-
 /**
  * The states that are consistent with a seat's statements. What it missed depends on when phases ended.
  */
 function possible(
   own: readonly Statement[],
-  wave: number,
-  claim: Claim,
+  claim: LaneClaim | null,
   over: boolean,
 ): readonly DutyView['state'][] {
   const commits = own.filter(({ kind }) => kind === 'commit').length;
-  const reveal = own.find((one) => one.kind === 'reveal');
-  const opened = own.some(({ kind }) => kind === 'open');
+  const named = own.find((one) => one.kind === 'name');
   if (commits > 1) return ['equivocated'];
   if (own.some(({ kind }) => kind === 'abstain')) return ['abstained'];
-  if (reveal !== undefined && (wave === 0 || opened)) {
-    if (claim !== null) return [sameClaim(reveal.claim, claim) ? 'counted' : 'dissenting'];
-    return [wave === 0 ? 'revealed' : 'opened'];
+  if (named !== undefined) {
+    if (claim === null) return ['revealed'];
+    const agrees =
+      sameBytes(named.name, claimName(named.job, named.lane, claim)) &&
+      sameBytes(named.proof, claimProof(named, claim));
+    return [agrees ? 'counted' : 'dissenting'];
   }
-  const furthest = reveal !== undefined ? 'revealed' : commits > 0 ? 'committed' : 'drawn';
-  const missed = reveal === undefined ? 'silent' : 'late';
-  return !over || claim === null ? [furthest, missed] : [missed, 'late'];
+  if (commits > 0) return [claim === null ? 'committed' : 'late'];
+  return over ? ['silent'] : ['drawn', 'silent'];
 }
 
 /** Checks that the payments in a seat's rows add up to what its account gained. */

@@ -4,7 +4,7 @@
 
 import { partitionsSum, sumDigest } from '../../../node/engines/sql/stages/exchange.ts';
 import { foldPlan, noiseSeed, saltInput } from '../../../protocol/algebra/execution-order.ts';
-import { itemSalt, leafOfWork } from '../../../protocol/algebra/legacy/work.ts';
+import { itemSalt } from '../../../protocol/algebra/legacy/work.ts';
 import { utf8 } from '../../../protocol/bytes.ts';
 import { voteMessage } from '../../../protocol/consensus/message.ts';
 import { leaderOf } from '../../../protocol/consensus/seats.ts';
@@ -52,7 +52,7 @@ import { bucketOf, holdersOf } from '../../../protocol/table/holders.ts';
 import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { parseJsonText, valueText } from '../../../protocol/table/row.ts';
 import { runTransition, type TransitionResult } from '../../../protocol/table/table.ts';
-import { subtaskWork } from '../lane/work-commitments.ts';
+import { leafOfWork, subtaskWork } from '../lane/work-commitments.ts';
 import { devWorld } from '../ledger/world.ts';
 import { conservationCases, conservationVector } from '../machines/conservation-cases.ts';
 import { scene } from '../receipt/scene.ts';

@@ -2,7 +2,6 @@
 
 import { randomBytes } from 'node:crypto';
 import { foldPlanStretches, noiseSeed } from '../../../../protocol/algebra/execution-order.ts';
-import type { TranscriptWriter } from '../../../../protocol/algebra/legacy/transcript.ts';
 import {
   type LaneLeaf,
   laneFoldFailure,
@@ -10,7 +9,7 @@ import {
   subtaskResult,
 } from '../../../../protocol/algebra/result.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import { type Digest, zeroDigest } from '../../../../protocol/crypto/hash.ts';
+import type { Digest } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { itemCount } from '../../../../protocol/job/job.ts';
 import { foldFuelOf } from '../../../../protocol/job/paid-fuel.ts';
@@ -58,8 +57,6 @@ export type LaneDeps = SupplyDeps & {
   readonly keep: (cid: Uint8Array) => void;
   /** Keeps the values of subtasks, for programs whose outputs are fetched from the seats. */
   readonly outputs?: Pick<KeptOutputs, 'put'>;
-  /** Starts the transcript of the seat's work; absent unless the rules can ask the seat to open it. */
-  readonly startTranscript?: (saltKey: Uint8Array) => TranscriptWriter;
   /** Absent if no table lanes are run. */
   readonly tables?: TableLaneDeps;
   /** Falsifies the reported result, for a seat that simulates a dishonest validator. */
@@ -118,7 +115,6 @@ async function execute(
   const turn = hex(duty.job);
   const rationed = duty.isRationed ? { isRationed: duty.isRationed } : {};
   const fuel = { item: job.fuelItem, combine: job.fuelCombine, ...rationed };
-  const writer = deps.startTranscript?.(duty.saltKey) ?? null;
   const fold = laneFold(programPath, duty, deps.executor, signal);
   const keepOutput = deps.outputs && (await laneOutputs(programPath, duty.job, deps.outputs));
   const leaves: LaneLeaf[] = [];
@@ -137,25 +133,20 @@ async function execute(
   const { beacon, wave, seat } = duty;
   const seedOf = (at: number) =>
     noiseSeed({ beacon, job: duty.job, subtask: subtasks[at]!, wave, seat });
-  const planOf = (at: number) => {
-    const { first, end } = rangeOf(at);
-    return runYielding(foldPlanStretches(seedOf(at), end - first), signal);
-  };
   const prepare = async (at: number): Promise<SubtaskRun> => {
     const found = await sources(at);
-    const plan = await planOf(at);
+    const { first, end } = rangeOf(at);
+    const plan = await runYielding(foldPlanStretches(seedOf(at), end - first), signal);
     // Only programs for rewriter 2 can encode their items.
     const noise = job.programBytes === undefined ? {} : { noise: seedOf(at) };
     return { programPath, parameters: job.parameters, items: found, plan, ...noise, fuel, turn };
   };
-  const take = async (at: number, plan: SubtaskRun['plan'], outcome: DoneOutcome) => {
+  const take = async (at: number, outcome: DoneOutcome) => {
     const subtask = subtasks[at]!;
     const { first, end } = rangeOf(at);
     const { states, hashes, folds } = outcome;
-    const trace = { subtask, first, plan, states, hashes, folds };
-    const result = subtaskResult(trace);
+    const result = subtaskResult({ first, states, hashes, folds });
     leaves.push({ subtask, result });
-    if (writer !== null) await runYielding(writer.add(trace), signal);
     if (outcome.value !== null && result.ok) {
       if ((await keepOutput?.(result.valueHash, outcome.value)) === false)
         throw new Abstention('unavailable');
@@ -165,14 +156,13 @@ async function execute(
     const used = outcome.spent.used ?? outcome.mapFuel;
     deps.progress(duty.key, end - first, used);
   };
-  for await (const outcome of deps.journal?.replay() ?? [])
-    await take(leaves.length, await planOf(leaves.length), outcome);
+  for await (const outcome of deps.journal?.replay() ?? []) await take(leaves.length, outcome);
   const rest = { first: leaves.length, count: subtasks.length, prepare };
-  for await (const { at, plan, outcome } of runSubtasks(executor, rest, signal)) {
+  for await (const { at, outcome } of runSubtasks(executor, rest, signal)) {
     if (outcome.kind === 'local') throw new Abstention(outcome.class);
     supply.release(at);
     await deps.journal?.add(outcome);
-    await take(at, plan, outcome);
+    await take(at, outcome);
   }
   const { value, mapFuel, hasFailed } = await fold.end();
   if (hasFailed) leaves.push(laneFoldFailure(duty.lanes));
@@ -186,7 +176,7 @@ async function execute(
       throw new Abstention('lawless');
     }
   }
-  return finish(deps, writer, { leaves, mapFuel }, value, signal);
+  return finish(deps, { leaves, mapFuel }, value, signal);
 }
 
 /** Runs long work while yielding to the event loop. An aborted lane abstains as `killed`. */
@@ -227,7 +217,6 @@ function* generatedSources({ first, end }: ItemRange): Resumable<readonly ItemSo
 
 async function finish(
   { blobs, keep, lie }: LaneDeps,
-  writer: TranscriptWriter | null,
   { leaves, mapFuel }: { readonly leaves: readonly LaneLeaf[]; readonly mapFuel: bigint },
   honest: Uint8Array | null,
   signal: AbortSignal,
@@ -244,13 +233,10 @@ async function finish(
     blobs.putAs(cid, bytes).then(() => kept(cid)),
     value === null ? null : blobs.put(value).then(kept),
   ]);
-  const transcript = writer && (await runYielding(writer.finish(), signal));
   return {
     kind: 'done',
     // The list's content id contains its root, which is the lane root.
     claim: { laneRoot: cidDigest(cid) as Digest, valueCid, mapFuel },
-    transcript,
-    workRoot: transcript?.workRoot ?? zeroDigest,
     inlineValue: value !== null && value.length <= inlineValueBytesMax ? value : null,
   };
 }

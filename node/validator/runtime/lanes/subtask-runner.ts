@@ -28,7 +28,6 @@ export type LaneSubtasks = {
 export type RanSubtask = {
   /** Index among the subtasks of the lane. */
   readonly at: number;
-  readonly plan: SubtaskRun['plan'];
   readonly outcome: SubtaskOutcome;
 };
 
@@ -105,7 +104,7 @@ export async function* runSubtasks(
     let workMs = 0;
     for (const [index, outcome] of outcomes.entries()) {
       const { at, run } = group[index]!;
-      done.set(at, { at, plan: run.plan, outcome });
+      done.set(at, { at, outcome });
       if (outcome.kind === 'done') workMs += outcome.slowestItemMs * run.items.length;
     }
     doneBytes += bytes;

@@ -156,5 +156,5 @@ export function taskOutcome(
   mapFuel: bigint,
 ): Extract<LaneOutcome, { kind: 'done' }> {
   const claim = { laneRoot: zeroDigest, valueCid: value && blobCid(value), mapFuel };
-  return { kind: 'done', claim, transcript: null, workRoot: zeroDigest, inlineValue: value };
+  return { kind: 'done', claim, inlineValue: value };
 }

@@ -59,9 +59,7 @@ function answersOf(job: EndedJob, parameters: NetworkParameters) {
     .flatMap(({ state, verdicts }) =>
       verdicts(parameters).map((verdict, at) => ({ seat: state.slots[at]!.seat, verdict })),
     )
-    .filter(
-      ({ verdict }) => !['silent', 'passed-over', 'abstaining', 'unopened'].includes(verdict),
-    );
+    .filter(({ verdict }) => !['silent', 'passed-over', 'abstaining'].includes(verdict));
 }
 
 /** The seats from which a job that has just ended was drawn; null if neither state has them. */

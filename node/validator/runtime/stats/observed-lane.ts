@@ -1,8 +1,8 @@
 /**
  * A lane of any kind, as a node's statistics and its API see it.
  *
- * `duty-outcome.ts` describes hidden lanes, `certified-outcome.ts` certificate lanes, and
- * `legacy/duty-outcome.ts` the lanes of rules 1. `lane-kinds.ts` chooses between them.
+ * `duty-outcome.ts` describes hidden lanes, and `certified-outcome.ts` certificate lanes.
+ * `lane-kinds.ts` chooses between them.
  */
 import type { LaneClaim } from '../../../../protocol/job/statement.ts';
 import type { LaneState, Slot } from '../../../../protocol/lane/lane.ts';

@@ -10,7 +10,8 @@ import { awaitedText, jobView } from '../../../../node/validator/api/job-view.ts
 import { hex } from '../../../../protocol/bytes.ts';
 import { jobId, type SignedJob } from '../../../../protocol/job/job.ts';
 import type { Statement } from '../../../../protocol/job/statement.ts';
-import { legacyLaneEntry } from '../../../../protocol/ledger/legacy/jobs.ts';
+import { quickParameters } from '../../../../protocol/ledger/genesis.ts';
+import { laneEntry } from '../../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { describeJob } from '../../../../protocol/replica/job-progress.ts';
 import { rounds } from '../../../support/effort.ts';
@@ -23,15 +24,15 @@ import {
 import { type ChainRun, runOf, saidIn } from '../../../support/nodes/duty-oracle.ts';
 import { type NodeSetup, viewNode } from '../../../support/nodes/view-node.ts';
 
-const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
+const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'keeper', 'late'] as const;
 
 /** A world in which one job was ordered at height 2. */
 function worldOf(seats: number, seed: number, requested: readonly SeatRole[]) {
-  const world = fakeWorld(seats, seed, { version: 1 });
+  const world = fakeWorld(seats, seed, { parameters: quickParameters });
   for (const [seat, role] of requested.entries()) world.roles.set(seat, role);
   world.block();
   const input = { kind: 'generated', items: 8 } as const;
-  const signed = world.job(smallProgram, { input, subtasks: 3 });
+  const signed = world.job(smallProgram, { input, subtasks: 3, slowItemMs: 10 });
   world.block([{ kind: 'job', signed }]);
   return { world, signed, id: jobId(signed.job) };
 }
@@ -65,17 +66,14 @@ function viewFaults(run: ChainRun, height: number, id: Uint8Array, view: JobView
   demand(view.reason?.code === record.reason, `its reason is ${record.reason}`);
   const said = saidIn({ blocks: run.blocks.slice(0, height) });
   const all = new Set<number>();
-  for (const { lane, phase, awaited, wave, until } of view.provisional?.lanes ?? []) {
-    const drawn = legacyLaneEntry(cursor, id, lane)
+  for (const { lane, phase, awaited, until } of view.provisional?.lanes ?? []) {
+    const owing = laneEntry(cursor, id, lane)
       .existing()
-      .slots.filter((slot) => slot.wave === wave);
-    const due = drawn.filter(({ seat }) =>
-      isDue(phase, wave, said.get(`${hex(id)}/${lane}/${wave}/${seat}`) ?? []),
-    );
-    demand(
-      String(awaited) === String(due.map(({ seat }) => seat)),
-      `lane ${lane} awaits ${due.map(({ seat }) => seat)}, not ${awaited}`,
-    );
+      .slots.filter(({ wave, seat }) =>
+        isDue(phase, said.get(`${hex(id)}/${lane}/${wave}/${seat}`) ?? []),
+      );
+    const due = [...new Set(owing.map(({ seat }) => seat))];
+    demand(String(awaited) === String(due), `lane ${lane} awaits ${due}, not ${awaited}`);
     demand((until === null) === (phase === 'closed' || phase === 'drawing'), 'a phase has an end');
     for (const seat of awaited) all.add(seat);
   }
@@ -93,12 +91,12 @@ function viewFaults(run: ChainRun, height: number, id: Uint8Array, view: JobView
 type Phase = NonNullable<JobView['provisional']>['lanes'][number]['phase'];
 
 /** Whether a seat still owes a statement in a phase, given its statements so far. */
-function isDue(phase: Phase, wave: number, said: readonly Statement[]): boolean {
+function isDue(phase: Phase, said: readonly Statement[]): boolean {
   const count = (kind: Statement['kind']): number => said.filter((one) => one.kind === kind).length;
   if (phase === 'closed' || phase === 'drawing') return false;
   if (count('abstain') > 0 || count('commit') > 1) return false;
   if (phase === 'committing') return count('commit') === 0;
-  return count('commit') === 1 && count(wave === 0 ? 'reveal' : 'open') === 0;
+  return count('commit') === 1 && count('name') === 0;
 }
 
 const fewRoles = fc.array(
@@ -107,8 +105,8 @@ const fewRoles = fc.array(
 );
 
 /** Seat roles that take a lane through all of its phases. */
-const someUnopened: SeatRole[] = [
-  ...(['unopened', 'silent', 'unopened', 'unopened', 'honest', 'late', 'silent'] as const),
+const someLate: SeatRole[] = [
+  ...(['late', 'silent', 'late', 'late', 'honest', 'late', 'silent'] as const),
 ];
 
 test('law: a job view matches the chain at every height and names the awaited seats', async () => {
@@ -131,9 +129,9 @@ test('law: a job view matches the chain at every height and names the awaited se
         expect(text === null).toBe(view!.awaits === null);
       }
     }),
-    { numRuns: rounds(12, 4), examples: [[7, someUnopened]] },
+    { numRuns: rounds(12, 4), examples: [[7, someLate]] },
   );
-  expect([...phases].sort()).toEqual(['closed', 'committing', 'drawing', 'opening', 'revealing']);
+  expect([...phases].sort()).toEqual(['closed', 'committing', 'drawing', 'revealing']);
 });
 
 test('the checker detects a view that does not match the chain', async () => {
@@ -176,7 +174,7 @@ describe('status messages', () => {
       /^Awaits commits of seats 0, 1, 2, 3 in lanes 0, 1, until 2023-11-14T22:13:\d\d\.\d{3}Z chain time\.$/,
     );
     expect(awaitedText(shortly(world, id))).toBe('commits of seats 0, 1, 2, 3');
-    // Lanes advance independently. The silent seat's lane waits, and eventually passes its deadline.
+    // Lanes advance independently. The silent seat's lane waits, and eventually draws more seats.
     grow(world, 1, 250);
     expect(await sentence(world, id)).toMatch(/^Awaits .*\bcommits of seat 1 in lane \d, until/);
     grow(world, 1, 4_000);
@@ -186,8 +184,16 @@ describe('status messages', () => {
       texts.push((await sentence(world, id)) ?? '');
       world.block([], { stepMs: 4_000 });
     }
-    expect(texts.join('\n')).toMatch(/which is over: it ends once 2 leaders have had a block/);
     expect(texts.join('\n')).toMatch(/the draw of more seats in lanes? \d/);
+  });
+
+  test('say why a phase outlasts its deadline', async () => {
+    const { world, id } = worldOf(4, 3, ['late', 'late', 'late', 'late']);
+    grow(world, 2, 250);
+    world.block([], { stepMs: 4_000 });
+    expect(await sentence(world, id)).toMatch(
+      /which is over: it ends once 2 leaders have had a block/,
+    );
   });
 
   test('never state an error bound of zero', async () => {
@@ -341,6 +347,17 @@ test('a job whose record was removed from the state is still shown with its outc
     awaits: null,
     provisional: null,
   });
+});
+
+test('a running job of rules 1 has a view without lanes', async () => {
+  const world = fakeWorld(4, 3, { version: 1 });
+  const signed = world.job(smallProgram);
+  world.block([{ kind: 'job', signed }]);
+  world.block();
+  const node = viewNode({ rules: world.rules, chain: world.tip });
+  const view = await jobView(node, jobId(signed.job), world.tip.header.timeMs);
+  expect(jobSchema.parse(view)).toMatchObject({ state: 'running', provisional: null });
+  expect(view!.awaits).toMatch(/earlier release.*refunds/);
 });
 
 test('every job reason code from the ledger is documented', () => {

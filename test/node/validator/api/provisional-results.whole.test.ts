@@ -1,7 +1,7 @@
 // Goal: a running job reports a provisional result: each lane's leading claim, and how much of the job
 // these claims cover.
 // Method: build chains with honest and faulty seats, and compare the view at each height with the
-// blocks. Fetch the leading values from a node that only has them in the reveals of its blocks.
+// blocks. Fetch the leading values from a node that only has them in its blocks.
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -12,6 +12,7 @@ import { revealedValues } from '../../../../node/validator/api/results.ts';
 import type { AnwansiNode, FinalBlock } from '../../../../node/validator/runtime/node-interface.ts';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
 import { jobId } from '../../../../protocol/job/job.ts';
+import { claimName } from '../../../../protocol/job/statement.ts';
 import { StateCursor } from '../../../../protocol/ledger/state.ts';
 import { blobCid, formatCid, parseCid } from '../../../../protocol/merkle/blob.ts';
 import { rounds } from '../../../support/effort.ts';
@@ -27,7 +28,7 @@ import { type ChainRun, runOf, saidIn } from '../../../support/nodes/duty-oracle
 import { viewNode } from '../../../support/nodes/view-node.ts';
 import { openMemoryBlobs } from '../../../support/storage/memory-blobs.ts';
 
-const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
+const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'keeper', 'late'] as const;
 const items = 8;
 const subtasks = 3;
 
@@ -37,7 +38,7 @@ function runWith(
   requested: readonly SeatRole[],
   program: WorldProgram = smallProgram,
 ) {
-  const world = fakeWorld(7, seed, { version: 1 });
+  const world = fakeWorld(7, seed);
   for (const [seat, role] of requested.entries()) world.roles.set(seat, role);
   world.block();
   const input = { kind: 'generated', items } as const;
@@ -54,21 +55,17 @@ function runWith(
 const claimOf = (claim: { readonly valueCid: Uint8Array | null }): string =>
   claim.valueCid === null ? 'failed' : formatCid(claim.valueCid as never);
 
-/** Counts the votes for each claim in a lane, from the statements in the blocks up to a height. */
-function votesIn({ blocks }: ChainRun, height: number, id: Uint8Array, lane: number) {
-  const votes = new Map<string, Set<number>>();
-  for (const [key, said] of saidIn({ blocks: blocks.slice(0, height) })) {
-    const [job, place, wave, seat] = key.split('/');
-    if (job !== hex(id) || Number(place) !== lane) continue;
-    const reveal = said.find((one) => one.kind === 'reveal');
-    const opened = wave === '0' || said.some((one) => one.kind === 'open');
-    const twice = said.filter((one) => one.kind === 'commit').length > 1;
-    if (reveal?.kind !== 'reveal' || !opened || twice) continue;
-    // Two claims may have the same value, and votes are counted per claim.
-    const name = `${claimOf(reveal.claim)} ${hex(reveal.claim.laneRoot)}`;
-    votes.set(name, (votes.get(name) ?? new Set()).add(Number(seat)));
-  }
-  return [...votes].map(([name, seats]) => ({ name, count: seats.size }));
+/** The claims that the blocks up to a height have published in a lane, with the seats that named each. */
+function publishedIn({ blocks }: ChainRun, height: number, id: Uint8Array, lane: number) {
+  const said = [...saidIn({ blocks: blocks.slice(0, height) }).values()]
+    .flat()
+    .filter((one) => sameBytes(one.job, id) && one.lane === lane);
+  return said.flatMap((one) => {
+    if (one.kind !== 'publish') return [];
+    const name = claimName(id, lane, one.claim);
+    const naming = said.filter((other) => other.kind === 'name' && sameBytes(other.name, name));
+    return [{ name: claimOf(one.claim), count: new Set(naming.map(({ seat }) => seat)).size }];
+  });
 }
 
 /** Counts the items in a lane, one by one. */
@@ -92,17 +89,12 @@ function guessFaults(run: ChainRun, height: number, id: Uint8Array, view: JobVie
   const { coverage, lanes } = provisional;
   let covered = 0;
   for (const { lane, leading, votes, accepted } of lanes) {
-    const counted = votesIn(run, height, id, lane);
-    const most = Math.max(0, ...counted.map(({ count }) => count));
-    const leaders = counted.filter(({ count }) => count === votes).map(({ name }) => name);
+    const published = publishedIn(run, height, id, lane);
     const told = leading === null ? null : (leading.cid ?? 'failed');
-    // An accepted claim leads even if another claim received more votes in the same block.
-    demand(accepted || votes === most, `lane ${lane}: ${votes} votes, not ${most}`);
-    demand((told === null) === (most === 0), `lane ${lane}: ${told} leads with ${most} votes`);
-    demand(
-      told === null || leaders.some((name) => name.startsWith(`${told} `)),
-      `lane ${lane}: ${told} does not lead, but ${leaders}`,
-    );
+    // A claim stays hidden until it is published.
+    demand(told === (published[0]?.name ?? null), `lane ${lane}: ${told} does not lead`);
+    demand(!accepted || told !== null, `lane ${lane}: it accepted no claim`);
+    demand(!accepted || votes === published[0]?.count, `lane ${lane}: ${votes} votes`);
     if (told !== null) covered += itemsOf(lane, lanes.length);
   }
   const leading = lanes.filter((one) => one.leading !== null).length;
@@ -122,7 +114,7 @@ const someRoles = fc.array(
 );
 const programs: readonly WorldProgram[] = [smallProgram, { ...smallProgram, failing: 5 }];
 /** Seats that disagree, and one that keeps a lane open. */
-const quarrel: SeatRole[] = ['lie', 'honest', 'lie', 'honest', 'silent', 'unopened', 'honest'];
+const quarrel: SeatRole[] = ['lie', 'honest', 'lie', 'honest', 'silent', 'keeper', 'honest'];
 
 test('law: the leading claim, its votes and the coverage match the blocks', async () => {
   const seen = new Set<string>();
@@ -149,19 +141,17 @@ test('law: the leading claim, its votes and the coverage match the blocks', asyn
       ),
     },
   );
-  for (const kind of ['none false', 'value false', 'value true', 'failed false'])
-    expect([...seen]).toContain(kind);
+  for (const kind of ['none false', 'value true', 'failed true']) expect([...seen]).toContain(kind);
 });
 
 /** Finds the first height at which a lane has a leading claim. */
 async function halfway() {
-  const scene = runWith(7, quarrel);
-  for (let height = 2; height < scene.run.chains.length; height++) {
-    const view = (await viewAt(scene.run, height, scene.id))!;
-    const first = view.provisional?.lanes.find(({ leading }) => leading !== null);
-    if (first !== undefined) return { ...scene, height, view, first };
-  }
-  throw new Error('no claim ever led');
+  const { world, id } = await running();
+  const run = runOf(world);
+  const height = run.blocks.length;
+  const view = (await viewAt(run, height, id))!;
+  const first = view.provisional!.lanes.find(({ leading }) => leading !== null)!;
+  return { run, id, height, view, first };
 }
 
 test('the checker detects a wrong provisional result', async () => {
@@ -187,7 +177,7 @@ test('the checker detects a wrong provisional result', async () => {
     changed({ leading: { claim: 'value', cid: null } }),
     changed({ leading: { claim: 'failed', cid: first.leading!.cid } }),
     changed({ leading: { claim: 'value', cid: `${other} ; reboot` } }),
-    changed({ votes: first.votes + 1, accepted: false }),
+    changed({ votes: first.votes + 1 }),
     coverage({ lanes: provisional.coverage.lanes + 1 }),
     coverage({ items: provisional.coverage.items - 1 }),
     coverage({ itemsAll: items + 1 }),
@@ -242,7 +232,7 @@ function readerOf(world: LedgerWorld, onDisk: () => number = () => world.chains.
 
 /** A world with a running job, and the ids of the leading values in its lanes. */
 async function running(program: WorldProgram = smallProgram) {
-  const world = fakeWorld(7, 3, { version: 1 });
+  const world = fakeWorld(7, 3);
   // A three-seat lane with a silent seat never finishes here.
   for (const seat of [4, 5, 6]) world.roles.set(seat, 'silent');
   world.block();
@@ -260,7 +250,7 @@ async function running(program: WorldProgram = smallProgram) {
     );
   const named = await cids();
   expect(named.length, 'a value leads').toBeGreaterThan(0);
-  return { world, named };
+  return { world, id, named };
 }
 
 test('the OpenAPI document accepts the provisional result and rejects other shapes', async () => {
@@ -288,7 +278,7 @@ test('the OpenAPI document accepts the provisional result and rejects other shap
   }
 });
 
-describe('a node that only has a value in a reveal', () => {
+describe('a node that only has a value in a block', () => {
   test('serves the value by the id in the job view, even after a restart', async () => {
     const { world, named } = await running();
     for (const start of ['the first', 'another']) {
@@ -304,7 +294,7 @@ describe('a node that only has a value in a reveal', () => {
     }
   });
 
-  test('has no value that was never revealed or was too long to fit in its reveal', async () => {
+  test('has no value that was never published or was too long for a block', async () => {
     const { world, named } = await running();
     const { node } = readerOf(world);
     const { app } = testApi({ node, executor: {} as never, scratch: '' });

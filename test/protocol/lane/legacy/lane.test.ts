@@ -4,7 +4,6 @@
 // theorem.whole.test.ts.
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { openItem } from '../../../../protocol/algebra/legacy/transcript.ts';
 import { hash } from '../../../../protocol/crypto/hash.ts';
 import { stream } from '../../../../protocol/crypto/stream.ts';
 import { laneSubtasks, subtaskItems } from '../../../../protocol/job/split.ts';
@@ -14,6 +13,7 @@ import { pickedItems } from '../../../../protocol/lane/legacy/order.ts';
 import { abstainedClass } from '../../../../protocol/lane/legacy/phases.ts';
 import { acceptableClaims } from '../../../../protocol/lane/legacy/votes.ts';
 import { codeOf, LaneScene, sceneRules } from '../../../support/lane/legacy-scene.ts';
+import { openItem } from '../../../support/lane/work-commitments.ts';
 import { linesElsewhere } from '../../../support/spec/line-shares.ts';
 import { reachEveryLine } from '../../../support/spec/lines.ts';
 
@@ -249,7 +249,7 @@ describe('an opening', () => {
       openings.map(() => openings[0]!),
       openings.map((opening) => ({ ...opening, subtaskValueHash: null, rootB: null })),
       openings.map((opening) => ({ ...opening, valueHash: hash('dev', 'value') })),
-      picks.map(({ subtask, item }) => openItem(scene.work(2).transcript!, subtask, item)),
+      picks.map(({ subtask, item }) => openItem(scene.work(2).transcript, subtask, item)),
     ])
       expect(codeOf(scene.say({ ...open, openings: wrong }))).toBe('LANE_OPENING_WRONG');
     expect(scene.say(open).ok).toBe(true);

@@ -328,7 +328,7 @@ describe('a seat that abstains, overhears the claim, and commits to it in its ow
 
   const claim = { laneRoot: hash('dev', 1), valueCid: null, mapFuel: 1n };
   const outcomes = {
-    commit: { kind: 'done', claim, transcript: null, workRoot: hash('dev', 2), inlineValue: null },
+    commit: { kind: 'done', claim, inlineValue: null },
     abstain: { kind: 'local', class: 'timeout' },
   } as const;
 

@@ -15,11 +15,6 @@ import {
   openJournals,
 } from '../../../../../node/validator/storage/lane-journal.ts';
 import {
-  openItem,
-  transcriptWriter,
-  verifyOpening,
-} from '../../../../../protocol/algebra/legacy/transcript.ts';
-import {
   type LaneLeaf,
   laneFoldFailure,
   laneRoot,
@@ -152,29 +147,6 @@ describe('a lane', () => {
       left -= 5n * BigInt(lengths.length - 1);
     }
     expect([...seen.turns]).toEqual([Buffer.from(hash('dev', 'job')).toString('hex')]);
-  });
-
-  test('builds a transcript only on request, and makes the same claim without one', async () => {
-    const duty = dutyOf({ kind: 'generated', items: 2_000 }, 1_000);
-    const parts = partsOf(adder().executor);
-    const outcome = await runLane(duty, { ...parts, startTranscript: transcriptWriter }, never);
-    if (outcome.kind !== 'done') throw new Error(outcome.class);
-    const reached = new Set<string>();
-    observeMarks((line) => reached.add(line));
-    const without = await runLane(duty, parts, never).finally(() => observeMarks(null));
-    expect(without).toEqual({ ...outcome, transcript: null, workRoot: new Uint8Array(32) });
-    // These lines hash a leaf of tree A, a leaf of tree B and the transcript.
-    expect(['N12', 'N15', 'N18'].filter((line) => reached.has(line))).toEqual([]);
-    const { transcript, workRoot } = outcome;
-    const sizes = transcript!.works.map(({ subtask }) => ({
-      subtask,
-      ...subtaskItems(2_000, 1_000, subtask),
-    }));
-    const pick = { subtask: 700, item: 1_401 };
-    const opening = openItem(transcript!, pick.subtask, pick.item);
-    const saltKey = hash('dev', 'salt');
-    expect(verifyOpening(workRoot, saltKey, sizes, pick, opening)).toBe(true);
-    expect(verifyOpening(workRoot, hash('dev', 'x'), sizes, pick, opening)).toBe(false);
   });
 
   test('limits the bytes of large values that it holds for a fold', async () => {

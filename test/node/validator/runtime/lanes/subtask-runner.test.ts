@@ -34,8 +34,8 @@ async function places(
 ) {
   const found: number[] = [];
   const lane = { first, count, prepare: prepareOne, aloneMs };
-  for await (const { at, plan, outcome } of runSubtasks(executor as Executor, lane, never)) {
-    expect([plan[0], outcome.kind === 'done' && outcome.mapFuel]).toEqual([at, BigInt(at)]);
+  for await (const { at, outcome } of runSubtasks(executor as Executor, lane, never)) {
+    expect(outcome.kind === 'done' && outcome.mapFuel).toBe(BigInt(at));
     found.push(at);
   }
   return found;

@@ -13,7 +13,7 @@ import { tellDissent } from '../../../../../node/cli/job/print-dissent.ts';
 import { createDissentCounter } from '../../../../../node/validator/runtime/stats/dissent.ts';
 import { jobId, signedJobCodec } from '../../../../../protocol/job/job.ts';
 import { blobCid, formatCid } from '../../../../../protocol/merkle/blob.ts';
-import { fakeWorld, hiddenWorld, type LedgerWorld } from '../../../../support/ledger/world.ts';
+import { hiddenWorld, type LedgerWorld } from '../../../../support/ledger/world.ts';
 import { endedIn, everyHeight, runOf } from '../../../../support/nodes/duty-oracle.ts';
 import { openMemoryStore } from '../../../../support/storage/memory-store.ts';
 
@@ -51,8 +51,8 @@ async function counted(world: LedgerWorld, heights: readonly number[], programsM
   return (await started(from)).view(run.rules.seats);
 }
 
-test.each([1, 2, 4])('rules %i: only the liar dissents, however blocks arrive', async (version) => {
-  const fresh = () => (version === 1 ? fakeWorld(7) : hiddenWorld(7, 1, { version }));
+test('only the liar dissents, however blocks arrive', async () => {
+  const fresh = () => hiddenWorld(7);
   const world = played(fresh(), true);
   const heights = everyHeight(runOf(world));
   const view = await counted(world, heights);

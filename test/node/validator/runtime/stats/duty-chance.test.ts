@@ -14,7 +14,6 @@ import { jobId } from '../../../../../protocol/job/job.ts';
 import type { JobPlan } from '../../../../../protocol/ledger/job-record.ts';
 import { compare, one, ratio } from '../../../../../protocol/ratio.ts';
 import { cutLane, drawSeats, laneCut } from '../../../../../protocol/sampling/draw.ts';
-import { finished } from '../../../../support/ledger/steps.ts';
 import { fakeWorld, smallProgram } from '../../../../support/ledger/world.ts';
 import { bookOf, everyHeight, rowsOf, runOf } from '../../../../support/nodes/duty-oracle.ts';
 
@@ -66,13 +65,13 @@ test('jobs of one block share a permutation, so shared cuts count once', () => {
 });
 
 test("a summary adds up to the chain's totals, and gives the chance of being drawn", async () => {
-  const world = fakeWorld(13, 2, { version: 1 });
+  const world = fakeWorld(13, 2);
   world.roles.set(2, 'silent');
   const ids: Uint8Array[] = [];
   world.block();
   for (let round = 0; round < 3; round++) {
     const jobs = [1, 2].map((subtasks) => world.job(smallProgram, { subtasks, adversary: '1/10' }));
-    ids.push(...finished(world, jobs));
+    ids.push(...world.run(jobs));
   }
   const run = runOf(world);
   const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));

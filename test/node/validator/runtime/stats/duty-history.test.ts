@@ -10,8 +10,8 @@ import {
 } from '../../../../../node/validator/runtime/stats/duty-history.ts';
 import { hex } from '../../../../../protocol/bytes.ts';
 import { type ChainState, genesisChain } from '../../../../../protocol/ledger/chain.ts';
-import type { EndedJob } from '../../../../../protocol/ledger/jobs/end.ts';
-import { legacyLaneEntry, paidLegacySlots } from '../../../../../protocol/ledger/legacy/jobs.ts';
+import { type EndedJob, endedLanes } from '../../../../../protocol/ledger/jobs/end.ts';
+import { laneEntry } from '../../../../../protocol/ledger/jobs/lane-entry.ts';
 import { StateCursor } from '../../../../../protocol/ledger/state.ts';
 import { applyBlock } from '../../../../../protocol/ledger/transition.ts';
 import { runCase } from '../../../../simulation/campaign.ts';
@@ -33,7 +33,7 @@ import {
   runOf,
 } from '../../../../support/nodes/duty-oracle.ts';
 
-const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unopened', 'late'] as const;
+const roles = ['honest', 'lie', 'silent', 'abstain', 'equivocate', 'unproven', 'late'] as const;
 
 type RequestChanges = {
   readonly seats: number;
@@ -44,6 +44,7 @@ type RequestChanges = {
     readonly at: number;
     readonly subtasks: number;
     readonly fee: bigint;
+    readonly spare?: number;
   }[];
   readonly failing: boolean;
   readonly heights: number;
@@ -52,15 +53,18 @@ type RequestChanges = {
 
 /** Grows a chain to the requested height. Jobs stay open if the chain is too short for them to end. */
 function grow(options: RequestChanges): LedgerWorld {
-  const world = fakeWorld(options.seats, options.seed, { version: 1 });
+  const world = fakeWorld(options.seats, options.seed);
   for (const [seat, role] of options.roles.entries()) world.roles.set(seat, role);
   for (let height = 0; height < options.heights; height++) {
     const jobs = options.jobs
       .filter(({ at }) => at === height)
-      .map(({ subtasks, fee }) => {
+      .map(({ subtasks, fee, spare = 0 }) => {
         const program = options.failing ? { ...smallProgram, failing: 3 } : smallProgram;
         const input = { kind: 'generated', items: 8 } as const;
-        return { kind: 'job', signed: world.job(program, { input, subtasks, fee }) } as const;
+        return {
+          kind: 'job',
+          signed: world.job(program, { input, subtasks, fee, spare }),
+        } as const;
       });
     const said = world.due().map((signed) => ({ kind: 'statement', signed }) as const);
     world.block([...said, ...jobs], { stepMs: options.stepMs });
@@ -103,15 +107,24 @@ const mixed: RequestChanges = {
   stepMs: 4_000,
 };
 
-/** A run that stops at a point where there are rows in every state. */
+/** A run that stops at a point where there are rows in most states. */
 const every: RequestChanges = {
   seats: 7,
   seed: 2,
-  roles: ['abstain', 'late', 'silent', 'equivocate', 'lie', 'unopened', 'honest'],
+  roles: ['abstain', 'late', 'silent', 'equivocate', 'lie', 'unproven', 'honest'],
   jobs: [1, 28].flatMap((at) => [1, 3].map((subtasks) => ({ at, subtasks, fee: 1n }))),
   failing: false,
   heights: 32,
   stepMs: 4_000,
+};
+
+/** A run whose lane has enough votes without its late seat. */
+const spared: RequestChanges = {
+  ...mixed,
+  seats: 4,
+  roles: ['late'],
+  jobs: [{ at: 1, subtasks: 1, fee: 1n, spare: 2 }],
+  heights: 8,
 };
 
 let made: ChainRun | null = null;
@@ -137,11 +150,18 @@ describe('invariants', () => {
         const whole = await bookOf(run, everyHeight(run), dutyChanges);
         expect(await rowsOf(whole)).toEqual(rows);
       }),
-      { numRuns: rounds(25), examples: [[every, [2, 9, 30]]] },
+      {
+        numRuns: rounds(25),
+        examples: [
+          [every, [2, 9, 30]],
+          [mixed, [7]],
+          [spared, []],
+        ],
+      },
     );
     // Check that every state occurred, because the property also holds for runs in which nothing
-    // happens.
-    expect([...states].sort()).toEqual([...dutyStates].sort());
+    // happens. Only stored rows of rules 1 are `opened`.
+    expect([...states, 'opened'].sort()).toEqual([...dutyStates].sort());
   });
 
   test('the block that ends a job returns its lanes and their payments', () => {
@@ -156,13 +176,14 @@ describe('invariants', () => {
         openAt(height - 1).filter((id) => !left.includes(id)),
       );
       const earned = rules.genesis.seats.map(() => 0n);
-      for (const { id, record, lanes, payments } of ended) {
+      for (const job of ended) {
+        const { id, record, payments } = job;
         count += 1;
         expect(record).toEqual(new StateCursor(chains[height]!.map).job(id));
-        expect(lanes.map(({ outcome }) => outcome)).toEqual(
+        expect(endedLanes(job).map(({ outcome }) => outcome)).toEqual(
           record.lanes.map(({ outcome }) => outcome),
         );
-        for (const lane of lanes) expect(paidLegacySlots(lane).length).toBeGreaterThan(0);
+        if (record.fee > 0n) expect(payments.length).toBeGreaterThanOrEqual(record.lanes.length);
         for (const { seat, tokens } of payments) earned[seat]! += tokens;
       }
       const tokensAt = ({ map }: ChainState) =>
@@ -181,7 +202,6 @@ describe('invariants', () => {
         seats: 4,
         role: (['none', 'silent', 'equivocating', 'lying'] as const)[seed]!,
         weather: 'delayed',
-        version: 1,
       });
       expect(violations).toEqual([]);
       const { rules } = world.network;
@@ -250,7 +270,7 @@ describe('rows', () => {
     const rows = await rowsOf(await bookOf(run, everyHeight(run), dutyChanges));
     const told = new Map(rows.map(({ state, why }) => [state, why]));
     expect(told.get('silent')).toMatch(
-      /^its commit was not ordered before commits closed at height \d+; not paid/,
+      /^its commit was not ordered before the lane accepted at height \d+; not paid/,
     );
     expect(told.get('counted')).toMatch(
       /^its answer is the one that the lane accepted at height \d+; (paid for \d+ units of fuel|not paid: the job offers no fee)$/,
@@ -263,6 +283,13 @@ describe('rows', () => {
       if (mixed.roles[seat] === 'honest')
         expect(['silent', 'equivocated', 'abstained']).not.toContain(state);
     }
+  });
+
+  test('are not written for the lanes of rules 1', async () => {
+    const world = fakeWorld(4, 1, { version: 1 });
+    world.run([world.job(smallProgram)]);
+    const run = runOf(world);
+    expect(await rowsOf(await bookOf(run, everyHeight(run), dutyChanges))).toEqual([]);
   });
 
   test('are written only when something changed', () => {
@@ -282,7 +309,7 @@ describe('rows', () => {
       const cursor = new StateCursor(chains[place]!.map);
       for (const id of cursor.open())
         for (let lane = 0; lane < (cursor.job(id)?.plan?.lanes ?? 0); lane++)
-          open += legacyLaneEntry(cursor, id, lane).existing().slots.length;
+          open += laneEntry(cursor, id, lane).existing().slots.length;
       for (let seat = 0; seat < seats; seat++) changed += dutyChanges(one, rules, seat).length;
     }
     expect(changed).toBeLessThan(open);
