@@ -1,8 +1,14 @@
 /** What a replica does with a lane whose claims stay hidden until one is accepted. */
 import type { Statement } from '../job/statement.ts';
 import { laneTable, sameClaim } from '../lane/common.ts';
-import { acceptedClaim, type LaneState, lastWave, type Slot } from '../lane/lane.ts';
-import { leadingVotes } from '../lane/votes.ts';
+import {
+  acceptedClaim,
+  type LaneRules,
+  type LaneState,
+  lastWave,
+  type Slot,
+} from '../lane/lane.ts';
+import { distinctSeats, leadingVotes, votesFor } from '../lane/votes.ts';
 import type { ChainState, LedgerRules } from '../ledger/chain.ts';
 import { type JobRecord, rulesOfLane } from '../ledger/job-record.ts';
 import { laneEntry } from '../ledger/jobs/lane-entry.ts';
@@ -86,7 +92,7 @@ function progress(
     if (phase === 'committing') return slot.commit === null;
     return phase === 'revealing' && slot.commit !== null && slot.name === null;
   };
-  const { votes, others } = leadingVotes(state, rules);
+  const { votes, others } = countVotes(state, rules);
   const claim = acceptedClaim(state) ?? published[0]?.claim ?? null;
   const { seats, adversarial } = rules;
   return {
@@ -102,6 +108,13 @@ function progress(
       phase === 'committing' || phase === 'revealing' ? wave.dueMs + cursor.skippedMs() : null,
     bound: votes === 0 ? one : laneBound({ seats, adversarial, votes, others }),
   };
+}
+
+/** The votes for the accepted claim, or else an estimate for the leading one. */
+function countVotes(lane: LaneState, rules: LaneRules): ReturnType<typeof leadingVotes> {
+  if (lane.outcome !== 'accepted') return leadingVotes(lane, rules);
+  const votes = distinctSeats(lane, votesFor(lane, rules, lane.accepted!));
+  return { votes, others: lane.slots.length - votes };
 }
 
 /** After an abstention or a failed wave, other seats will be drawn, so statements need gossip. */
