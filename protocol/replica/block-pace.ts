@@ -48,9 +48,9 @@ type BlockWait = 'nothing' | 'items' | 'result';
  * @see spec/protocol/replica.md R97
  */
 export function awaitedByBlock(state: ReplicaState, chain: ChainState): BlockWait {
-  const { pool, rules } = state;
+  const { pool } = state;
   const openCount = openJobs(chain).size;
-  if (!rules.ledger.features.shortWindows || openCount > quietJobCountMax) return 'items';
+  if (openCount > quietJobCountMax) return 'items';
   mark('R97');
   const isUrgent =
     openCount === 0
@@ -105,6 +105,7 @@ export function makesProgress(state: ReplicaState, chain: ChainState): boolean {
 function hasUrgentTransaction({ pool, rules }: ReplicaState, chain: ChainState): boolean {
   const confirmations: Transaction[] = [];
   for (const { signed, reservation } of eligible(pool.transactions, chain)) {
+    // Under earlier rules, seats of earlier releases would time out a leader that waits.
     const canWait = rules.ledger.features.certificateLanes && reservation?.kind === 'stored';
     if (!canWait) return true;
     confirmations.push(signed.transaction);

@@ -22,7 +22,7 @@ const relayedViews = 16;
 export function holdCertificate(state: ReplicaState, certificate: Certificate): boolean {
   const { engine, ledger } = state.rules;
   const allVotesAreGossiped = !isCollectorSize(engine.seats);
-  const mayWait = ledger.features.shortWindows && state.busy && certificate.kind !== 'skip';
+  const mayWait = state.busy && certificate.kind !== 'skip';
   if (!allVotesAreGossiped || !mayWait || certificate.view % relayedViews === 0) return false;
   mark('R96');
   const missing = new Set(ledger.seats.keys());

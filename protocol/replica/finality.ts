@@ -13,7 +13,7 @@ import { type EndedJob, proveEnd } from '../ledger/jobs/end.ts';
 import { machineStore } from '../ledger/machines/store.ts';
 import { type Charge, StateCursor } from '../ledger/state.ts';
 import { signatureBytes } from '../params.ts';
-import { featuresOf, isKnownVersion, versionAt } from '../versions.ts';
+import { isKnownVersion, versionAt } from '../versions.ts';
 import { isOrdered, openJobs } from './block-content.ts';
 import { askFinal, wantFinal } from './block-requests.ts';
 import { followDuties, startDuties } from './duty.ts';
@@ -230,7 +230,7 @@ function prunePool(state: ReplicaState): void {
 /** Stores the jobs that an applied block orders, and starts the duties that it draws. */
 export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
   assert(items !== null && chain !== null, 'what is learned is applied');
-  for (const { id, signed } of [...jobsIn(items), ...tasksOf(state, chain)]) {
+  for (const { id, signed } of [...jobsIn(items), ...tasksOf(chain)]) {
     if (state.jobs.has(hex(id))) continue;
     state.jobs.set(hex(id), signed);
     state.effects.push({ kind: 'store-job', signed });
@@ -244,8 +244,7 @@ export function learn(state: ReplicaState, { items, chain }: TreeEntry): void {
 }
 
 /** The jobs that the ledger itself has ordered in a block. */
-function tasksOf({ rules }: ReplicaState, { map, header }: ChainState) {
-  if (!featuresOf(versionAt(header, rules.ledger.genesis)).machines) return [];
+function tasksOf({ map }: ChainState) {
   const cursor = new StateCursor(map);
   return ledgerJobs(cursor, cursor.ordered());
 }

@@ -20,7 +20,7 @@ const absentViews = 3;
 export function workDueAt(state: ReplicaState): number | null {
   if (!state.busy) return null;
   const { parameters } = state.rules.ledger.genesis;
-  const parent = state.rules.ledger.features.shortWindows ? parentOf(state.engine) : null;
+  const parent = parentOf(state.engine);
   const chain = parent && chainAt(state, parent.id);
   if (parent === null || chain === null || isClosed(chain)) return state.now;
   return busyDueAt(state, parent) - parameters.stepMinMs;
@@ -38,7 +38,7 @@ export function isLeaderAbsent(state: ReplicaState): boolean {
     now,
   } = state;
   const { leaderOf, self, heartbeatMs, viewTimeoutMs } = rules.engine;
-  if (!rules.ledger.features.shortWindows || leaderOf(view) === self) return false;
+  if (leaderOf(view) === self) return false;
   if (
     state.disconnected.size > 0 &&
     isDisconnected(state, hex(rules.ledger.seats[leaderOf(view)]!.publicKey))
@@ -63,9 +63,9 @@ export function noteVoter({ voted, engine: { view }, now: ms }: ReplicaState, se
 
 /**
  * Whether a view took so long that its messages were probably lost. If so, they are resent at once,
- * because in version 2 the next block may already close their window.
+ * because the next block may already close their window.
  */
 export function isOutage({ rules }: ReplicaState, viewMs: number): boolean {
   const { heartbeatMs, viewTimeoutMs } = rules.ledger.genesis.parameters;
-  return rules.ledger.features.shortWindows && viewMs > 2 * (heartbeatMs + viewTimeoutMs);
+  return viewMs > 2 * (heartbeatMs + viewTimeoutMs);
 }

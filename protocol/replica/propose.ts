@@ -119,6 +119,7 @@ export function busyDueAt(state: ReplicaState, parent: BlockRef): number {
 function neededMs(state: ReplicaState, parent: BlockRef): number {
   const least = parent.time + state.rules.ledger.genesis.parameters.stepMinMs;
   const chain = chainAt(state, parent.id);
+  // Under rules 1, lanes have no agenda, and seats of earlier releases would time out a leader that waits.
   if (!state.rules.ledger.features.shortWindows || chain === null || awaitsDraw(chain))
     return least;
   if (makesProgress(state, chain)) return least;
@@ -187,13 +188,13 @@ function latestMs(state: ReplicaState, { view, parent }: Leadership): number {
     state.rules.ledger.genesis.parameters;
   if (!hasOpenJobs(state, parent)) return parent.time + stepMaxMs;
   mark('R72');
-  // From version 2 on, a leader may have waited for a deadline, and its block must reach that time.
+  // A leader may have waited for a deadline, and its block must reach that time.
   const leastMs = Math.max(2 * catchUpStepMs(stepMinMs), neededMs(state, parent) - parent.time);
   const viewsMs = (view - parent.view) * viewTimeoutMs;
   const waitedMs = state.now - arrivedMs(state, parent.id);
-  // With short windows, an outage must not use up more chain time than this.
+  // An outage must not use up more chain time than this.
   const lostMs = Math.min(viewTimeoutMs, Math.floor(commitWindowMs / 2));
-  if (state.rules.ledger.features.shortWindows && waitedMs > viewsMs + leastMs + stepMaxMs)
+  if (waitedMs > viewsMs + leastMs + stepMaxMs)
     return parent.time + Math.min(Math.max(lostMs, stepMinMs), stepMaxMs);
   const passedMs = Math.min(waitedMs + travelMs(state, parent), viewsMs);
   return parent.time + Math.min(Math.max(passedMs, leastMs), stepMaxMs);

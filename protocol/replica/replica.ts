@@ -193,7 +193,7 @@ function takeTransaction(state: ReplicaState, signed: SignedTransaction): void {
 /** Publishes a transaction on the `jobs` topic. Returns its length in bytes. */
 function publishTransaction(state: ReplicaState, signed: SignedTransaction): number {
   const bytes = signedTransactionCodec.encode(signed);
-  notePublished(state, signed, state.rules.ledger.features.sizedRepeats ? bytes.length : 0);
+  notePublished(state, signed, bytes.length);
   state.effects.push({ kind: 'publish', topic: 'jobs', bytes });
   return bytes.length;
 }
@@ -250,7 +250,7 @@ function receiveStatement(state: ReplicaState, signed: SignedStatement): void {
     mark('R37');
     checkCommitter(state, signed);
     // Our own next statement may have been waiting only for this one.
-    if (state.rules.ledger.features.hiddenLanes) followDuties(state, signed.statement);
+    followDuties(state, signed.statement);
   }
 }
 

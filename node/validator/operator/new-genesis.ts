@@ -10,14 +10,8 @@ import {
   nonDefaultTerms,
   tokensMax,
 } from '../../../protocol/ledger/genesis.ts';
-import {
-  faultyMax,
-  protocolVersion,
-  publicKeyBytes,
-  seatCountMax,
-  seatCountMin,
-} from '../../../protocol/params.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
+import { faultyMax, publicKeyBytes, seatCountMax, seatCountMin } from '../../../protocol/params.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import { wholeNumber } from '../../base/printed-values.ts';
 import { savedBytes } from '../../base/saved-text.ts';
@@ -38,18 +32,18 @@ export type GenesisOptions = {
   /** 32 bytes that distinguish this network from others with the same keys. */
   readonly nonce: Uint8Array;
   readonly timeMs: number;
-  /** Version of the rules. Defaults to 1. */
+  /** Version of the rules. Defaults to that of new networks. */
   readonly version?: number;
   /**
-   * From version 2: the minimum fee, in tokens per million units of fuel, when no jobs are open.
+   * The minimum fee, in tokens per million units of fuel, when no jobs are open.
    * Defaults to 1, or to 0 if the contracts charge nothing.
    */
   readonly leastFee?: bigint;
-  /** From version 2: the chain time after which validators can change. If 0 or omitted, they never do. */
+  /** The chain time after which validators can change. If 0 or omitted, they never do. */
   readonly epochMs?: number;
   /** The minimum bond, in tokens, that a newcomer must stake. */
   readonly leastBond?: bigint;
-  /** From version 4 on: a quorum of the seats must admit each newcomer. */
+  /** Whether a quorum of the seats must admit each newcomer. */
   readonly admits?: boolean;
   readonly tableBytes?: number;
 };
@@ -59,7 +53,7 @@ export type GenesisOptions = {
  * @throws OperatorError `GENESIS_SEATS`, `VALIDATOR_DUPLICATE`, `GENESIS_ACCOUNT`
  */
 export function makeGenesis(options: GenesisOptions): Genesis {
-  const { seats, contracts, parameters, nonce, timeMs, version = protocolVersion } = options;
+  const { seats, contracts, parameters, nonce, timeMs, version = defaultRules } = options;
   checkDistinct(seats);
   if (seats.length < seatCountMin || seats.length > seatCountMax)
     throw new OperatorError({
@@ -78,13 +72,9 @@ export function makeGenesis(options: GenesisOptions): Genesis {
     seats: seats.map(({ seat }) => seat),
     accounts,
     contracts,
-    ...(!featuresOf(version).entryFees
-      ? {}
-      : {
-          leastFee: options.leastFee ?? (contracts === 'none' ? 0n : defaultFee),
-          epochMs,
-          leastBond: options.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
-        }),
+    leastFee: options.leastFee ?? (contracts === 'none' ? 0n : defaultFee),
+    epochMs,
+    leastBond: options.leastBond ?? (epochMs === 0 ? 0n : safeBond(accounts, seats.length)),
     ...nonDefaultTerms(options),
   };
   // Verifies that the result can be read again before it is written.

@@ -3,7 +3,6 @@ import { assert } from '../../../protocol/assert.ts';
 import { defaultParameters, type NetworkParameters } from '../../../protocol/ledger/genesis.ts';
 import { recentHeightCount } from '../../../protocol/ledger/state.ts';
 import { jobLifeMsMax } from '../../../protocol/params.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 
 /** A write takes three blocks, so it waits for this step twice. */
 const shortStepMs = 10;
@@ -22,9 +21,7 @@ const timeoutMsPerSeat = 8;
 /** The default parameters for a new network of this size. */
 export function parametersFor(version: number, seats: number): NetworkParameters {
   const defaults = defaultParameters(version);
-  // A free network has rules 1, and keeps their step.
-  if (seats <= largeSeatCount)
-    return featuresOf(version).tunedGenesis ? { ...defaults, stepMinMs: shortStepMs } : defaults;
+  if (seats <= largeSeatCount) return { ...defaults, stepMinMs: shortStepMs };
   const timeoutMs = Math.min(timeoutMsPerSeat * seats, defaults.viewTimeoutMaxMs);
   return {
     ...defaults,
