@@ -107,8 +107,7 @@ describe.each(someOf([1, 2]))('seed %i', (seed) => {
     const { world, writeEvery, stopOne } = start();
     stopOne();
     const times = writeEvery(1_900, 10).map(({ endedMs }) => endedMs);
-    const { commitWindowMs, viewTimeoutMs } = quietParameters;
-    expect(Math.max(...times)).toBeLessThan(Math.min(commitWindowMs, viewTimeoutMs));
+    expect(Math.max(...times)).toBeLessThanOrEqual(17 * hopMs);
     expect(world.checker.violations).toEqual([]);
   });
 

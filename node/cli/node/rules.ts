@@ -26,7 +26,7 @@ export const nodeRules = defineCommand({
   summary: 'Show or declare readiness for a protocol upgrade.',
   examples: [
     ['anwansi node rules', 'Show the protocol version and which validators are ready to upgrade.'],
-    ['anwansi node rules --ready 7', 'Run this on the validator’s computer.'],
+    ['anwansi node rules --ready 8', 'Run this on the validator’s computer.'],
     ['anwansi node rules --ready none', 'Withdraw the declaration.'],
   ],
   options: {

@@ -140,7 +140,7 @@ function rulesFinding({ node }: FindingDeps): readonly Finding[] {
   if (warning !== null)
     return findingOfWarning(name, 'warning', warning, 'When the rules change, this node stops.');
   const { version } = view.ready[0]!;
-  const isAwaited = node.seat !== null && view.own !== version && isReleasedVersion(version);
+  const isAwaited = node.seat !== null && (view.own ?? 0) < version && isReleasedVersion(version);
   return [
     {
       name,

@@ -5,7 +5,7 @@
  * only the node's owner make the declaration.
  */
 import { isRequiredUpgrade, isUpgrade } from '../../../protocol/ledger/epochs/switch.ts';
-import { type Genesis, hasEpochs } from '../../../protocol/ledger/genesis.ts';
+import type { Genesis } from '../../../protocol/ledger/genesis.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
 import {
   defaultRules,
@@ -30,7 +30,7 @@ export function checkUpgrade(genesis: Genesis, to: number): void {
   const { version: from } = genesis;
   const isPossible = (version: number): boolean =>
     isUpgrade(from, version) &&
-    (hasEpochs({ genesis }) || featuresOf(version).anyBlockSwitch) &&
+    featuresOf(version).anyBlockSwitch &&
     // Rules that may still change are only for development networks.
     (isReleasedVersion(version) || isDevGenesis(genesis));
   if (isPossible(to)) return;

@@ -17,12 +17,12 @@ import { until } from '../../support/until.ts';
 const { place, directory, bytesOf, command, startDev } = releasedPlace();
 
 test('dev --upgrade switches to the latest released rules, and node rules handles a stopped node and bad arguments', async () => {
-  await layOldDevNetwork(join(directory, 'small'), { rules: 2, epochMs: 3_000 });
-  const first = await startDev('--rules 2 --data-dir small --upgrade');
+  await layOldDevNetwork(join(directory, 'small'), { rules: 7, epochMs: 3_000 });
+  const first = await startDev('--rules 7 --data-dir small --upgrade');
   const client = createClient({ url: first.api });
-  await until('the rules change', async () => (await client.status()).rules === 7);
+  await until('the rules change', async () => (await client.status()).rules === 8);
   expect((await command(`node rules --api ${first.api} --json`)).data).toMatchObject({
-    version: 7,
+    version: 8,
     latest: 8,
     ready: [],
   });
@@ -51,19 +51,21 @@ test('dev --upgrade switches to the latest released rules, and node rules handle
         directory,
       })
     ).err;
-  expect(await printed(9)).toContain('can change to rules 4 or 5 or 6 or 7 or 8, not to 9');
-  expect(await printed(8)).toContain('rules 8 are not released');
-  expect(await printed(2)).toContain('has run rules 2 since its start');
-  expect(await printed(7)).not.toContain('not released');
-  expect(await rules('--ready 4')).toEqual({ own: 4 });
-  for (const version of [2, 3, 9])
+  expect(await printed(9)).toContain('can change to rules 8, not to 9');
+  expect(await printed(7)).toContain('has run rules 7 since its start');
+  expect(await printed(8)).not.toContain('not released');
+  for (const version of [6, 7, 9])
     expect(await rules(`--ready ${version}`)).toBe('NETWORK_RULES_UNSUPPORTED');
   expect(await rules('--ready four')).toBe('USAGE');
-  expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('4\n');
-  writeFileSync(join(seat, 'genesis.cbor'), genesisCodec.encode({ ...genesis, epochMs: 0 }));
-  expect(await rules('--ready 4')).toBe('NETWORK_RULES_UNSUPPORTED');
+  expect(readFileSync(join(seat, 'ready-rules'), 'utf8')).toBe('8\n');
+  const old = { ...genesis, version: 6, epochMs: 0 };
+  writeFileSync(join(seat, 'genesis.cbor'), genesisCodec.encode(old));
+  expect([await rules('--ready 7'), await rules('--ready 8')]).toEqual([
+    'NETWORK_RULES_UNSUPPORTED',
+    { own: 8 },
+  ]);
   rmSync(join(seat, 'genesis.cbor'));
-  expect(await rules('--ready 4')).toBe('GENESIS_NOT_FOUND');
+  expect(await rules('--ready 8')).toBe('GENESIS_NOT_FOUND');
 });
 
 test('unknown rules, and old ones for a new network, are refused in commands, in the library and in a genesis file', async () => {

@@ -26,10 +26,7 @@ import { buildDefinition } from '../../support/definition/model.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { until } from '../../support/until.ts';
 
-const [network, program] = await Promise.all([
-  startTestNetwork(),
-  buildDefinition('agenda.ts'),
-]);
+const [network, program] = await Promise.all([startTestNetwork(), buildDefinition('agenda.ts')]);
 const place = newPlace();
 const { directory } = place;
 const metrics = createMetrics({

@@ -19,11 +19,7 @@ import {
 } from '../../../../node/validator/operator/genesis.ts';
 import { readParameters } from '../../../../node/validator/operator/new-genesis.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import {
-  genesisCodec,
-  networkId,
-  quickParameters,
-} from '../../../../protocol/ledger/genesis.ts';
+import { genesisCodec, networkId, quickParameters } from '../../../../protocol/ledger/genesis.ts';
 import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { checkpointOf, parseTrust } from '../../../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
