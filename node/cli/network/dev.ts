@@ -181,6 +181,7 @@ export const dev = defineCommand({
     const network = await start(layout, log, signal);
     onExit(() => network.stop());
     const { api } = network;
+    await untilLiveRules(api, context);
     await untilReadable(api, signal);
     if (signal.aborted) return;
     sayReady(context, layout, api, claimed !== null);
@@ -197,6 +198,28 @@ export const dev = defineCommand({
   },
 });
 
+const switchMsMax = 120_000;
+
+async function statusAt(api: string, signal: AbortSignal): Promise<Status> {
+  return (await (await fetch(`${api}/v1/status`, { signal })).json()) as Status;
+}
+
+/** A stored network of old rules switches by itself, and clients send it no work until then. */
+async function untilLiveRules(api: string, { output, signal }: Context): Promise<void> {
+  const check = async (checks: number): Promise<true | undefined> => {
+    const { rules } = await statusAt(api, signal);
+    const isOld = rules < oldestLiveRules;
+    if (isOld && checks === 1)
+      output.note(`switching the network from rules ${rules} to ${defaultRules}`);
+    return isOld ? undefined : true;
+  };
+  const polling = { intervalMs: 50, timeoutMs: switchMsMax, signal };
+  if (await poll(check, polling).catch(() => true)) return;
+  output.warn(
+    'the network has not switched yet, so it takes no new work: see `anwansi node rules`',
+  );
+}
+
 /** Half of the age from which readers reject a block. */
 const recentMs = 10_000;
 const readableMsMax = 20_000;
@@ -205,7 +228,7 @@ const readableMsMax = 20_000;
 async function untilReadable(api: string, signal: AbortSignal): Promise<void> {
   let firstHeight: number | undefined;
   const check = async (): Promise<true | undefined> => {
-    const { final } = (await (await fetch(`${api}/v1/status`, { signal })).json()) as Status;
+    const { final } = await statusAt(api, signal);
     firstHeight ??= final.height;
     // Chain time can lag for long after an outage, and the next block may have been certified before it.
     return Date.now() - final.timeMs < recentMs || final.height > firstHeight + 1 || undefined;
