@@ -10,7 +10,6 @@ import { priceCount } from '../../protocol/ledger/accounts/transaction-price.ts'
 import { machinePrice } from '../../protocol/ledger/contract-calls.ts';
 import { type Genesis, networkId } from '../../protocol/ledger/genesis.ts';
 import { replacementPrice, spentBy } from '../../protocol/replica/bids.ts';
-import { featuresOf } from '../../protocol/versions.ts';
 import { defaultPriceLimitFactor } from '../base/defaults.ts';
 import { freshNonce } from './nonce.ts';
 import type { AccountView, Status } from './schemas.ts';
@@ -38,7 +37,7 @@ export type Bidder = {
   readonly raise: (last: Transaction, account: AccountView) => Transaction | null;
 };
 
-type PriceStatus = Pick<Status, 'rules' | 'transactionPrice'> & {
+type PriceStatus = Pick<Status, 'transactionPrice'> & {
   readonly final: { readonly timeMs: number };
 };
 
@@ -49,9 +48,7 @@ export function createBidder(
   status: PriceStatus,
 ): Bidder {
   const { actions, account, priceLimit } = terms;
-  // A node that understated the rules would get a transaction without `priceMax`.
-  const isWeighed = featuresOf(Math.max(status.rules, genesis.version)).weights;
-  const parts = isWeighed ? priceCount({ actions }) : 1n;
+  const parts = priceCount({ actions });
   const unit = machinePrice({ genesis });
   const limited = (price: bigint): bigint =>
     minBigInt(price, priceLimit ?? defaultPriceLimitFactor * parts * unit);
@@ -65,10 +62,11 @@ export function createBidder(
     latestMs: status.final.timeMs + lifeMs,
     actions,
   };
-  const bid = (price: bigint): Transaction =>
-    isWeighed
-      ? { ...common, price, priceMax: price > firstMax ? price : firstMax }
-      : { ...common, price };
+  const bid = (price: bigint): Transaction => ({
+    ...common,
+    price,
+    priceMax: price > firstMax ? price : firstMax,
+  });
   const isPaid = !isFree({ actions });
   return {
     first: isPaid ? bid(firstPrice) : { ...common, price: 0n },

@@ -2,7 +2,6 @@
 
 import { statSync } from 'node:fs';
 import { placeStates } from '../../protocol/execution/evaluate.ts';
-import { defaultRules } from '../../protocol/versions.ts';
 import type { FailureClass } from '../base/interfaces.ts';
 import { foreseenFailures } from '../client/preflight/predict-failure.ts';
 import type { FuelLimits } from '../program/fuel.ts';
@@ -14,7 +13,7 @@ import {
   placeOf,
 } from '../program/measure.ts';
 import type { SandboxedProgram } from '../program/program.ts';
-import { type Estimate, estimateJob, type InputPaths, underRules } from './workspace.ts';
+import { type Estimate, estimateJob, type InputPaths, withPaidTerms } from './workspace.ts';
 
 /** Minimum, median and maximum. */
 export type Spread<T> = { readonly least: T; readonly median: T; readonly most: T };
@@ -81,7 +80,7 @@ export async function benchProgram(
 ): Promise<Bench> {
   const startedAt = performance.now();
   const found = await estimateJob(given, inputPath, requested, only);
-  const estimate = only === null ? underRules(found, requested, defaultRules) : found;
+  const estimate = only === null ? withPaidTerms(found, requested) : found;
   const { sandboxed, items, measured, limits } = estimate;
   const unrun = measured.unrun?.reason ?? null;
   const ended = (run: Pick<Bench, 'benched' | 'unrun' | 'stoppedMs'>): Bench => ({

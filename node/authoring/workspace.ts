@@ -4,7 +4,6 @@ import { statSync } from 'node:fs';
 import { programForm } from '../../protocol/input/form.ts';
 import { linesOfFile } from '../../protocol/input/input.ts';
 import type { DrawPlan } from '../../protocol/sampling/plan.ts';
-import { featuresOf } from '../../protocol/versions.ts';
 import type { Files } from '../base/interfaces.ts';
 import { removeTemporaryFolder, temporaryFolder } from '../base/temporary.ts';
 import { sharedAmongWorkers } from '../client/preflight/expected-workers.ts';
@@ -158,7 +157,7 @@ export type Estimate = {
   readonly limits: FuelLimits;
   /** Estimated fuel of one execution of all items; null if no item returned a value. */
   readonly fuel: bigint | null;
-  /** If combines are paid: the terms that `run` would choose, and the terms for another network size. */
+  /** From {@link withPaidTerms}: the terms that `run` would choose, and the terms for another network size. */
   readonly paid?: PaidTerms;
   readonly paidOn?: (network: NetworkSize) => PaidTerms;
 };
@@ -168,14 +167,12 @@ type NetworkSize = Pick<DrawPlan, 'seats' | 'lanesMax'>;
 /** The size of the `dev` network. */
 const defaultNetworkSize: NetworkSize = { seats: 7, lanesMax: 2 };
 
-/** The estimate for a network with these rules. The size defaults to that of `dev`. */
-export function underRules(
+/** Adds the terms of the paid combines. The size defaults to that of `dev`. */
+export function withPaidTerms(
   estimate: Estimate,
   requested: Partial<FuelLimits>,
-  rules: number,
   size = defaultNetworkSize,
 ): Estimate {
-  if (!featuresOf(rules).paidCombines) return estimate;
   const { items, measured, limits } = estimate;
   const paidOn = ({ seats, lanesMax: lanes }: NetworkSize): PaidTerms => {
     const shape = { items: items.count, subtasks: null, slowItemMs: 0, seats };

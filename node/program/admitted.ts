@@ -1,7 +1,6 @@
 /** Admits a program on the submitter's side, and determines which rewriter its job must name. */
 
 import { largeRewriterVersion, paidJobVersion } from '../../protocol/params.ts';
-import { featuresOf } from '../../protocol/versions.ts';
 import type { ProgramErrorDetail } from '../../protocol/wasm/error.ts';
 import { judgeForAny } from '../sandbox/executor/program.ts';
 import { rejected } from './error.ts';
@@ -24,17 +23,9 @@ export function admittedParts(
   return { bytes, exports, manifest, firstRefusal };
 }
 
-/**
- * The job fields that select rewriter 2. Empty for a program that does not need that rewriter.
- * @param rules - The network's current rules version.
- * @throws the program's rejection error, if these rules do not have that rewriter
- */
-export function rewriterFields({ bytes, firstRefusal }: Program, rules: number) {
+/** The job fields that select rewriter 2. Empty for a program that does not need that rewriter. */
+export function rewriterFields({ bytes, firstRefusal }: Program) {
   if (firstRefusal === undefined) return {};
-  if (!featuresOf(rules).paidCombines)
-    throw firstRefusal(
-      `such a program needs protocol version 4, but this network runs version ${rules}`,
-    );
   return { version: paidJobVersion, rewriter: largeRewriterVersion, programBytes: bytes.length };
 }
 

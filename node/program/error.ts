@@ -111,7 +111,6 @@ export type ClientErrorDetail = Readonly<
   | { code: 'RESULT_TOO_LARGE'; bytes: number; bytesMax: number; reason?: string | undefined }
   | { code: 'ACCOUNT_KEY_NEEDED' }
   | { code: 'FEE_TOO_HIGH'; fee: string; feeMax: string }
-  | { code: 'JOB_ADVERSARY_UNSUPPORTED'; rules: number }
   | { code: 'JOB_REFUSED'; refusal: string }
   | { code: 'JOB_FATE_UNKNOWN'; job: string; includeBy: string }
   | { code: 'NOT_INCLUDED'; includeBy: string; renewals: number }
@@ -200,8 +199,6 @@ function describe(detail: ClientErrorDetail): string {
         `the network now charges ${detail.fee} tokens per million units of fuel, but the job may ` +
         `offer at most ${detail.feeMax}`
       );
-    case 'JOB_ADVERSARY_UNSUPPORTED':
-      return `the adversary quorum needs rules 6, but the network runs rules ${detail.rules}`;
     case 'JOB_REFUSED':
       return `the network refused the job: ${detail.refusal}`;
     case 'JOB_FATE_UNKNOWN':

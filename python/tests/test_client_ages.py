@@ -8,7 +8,7 @@ from anwansi.client.errors import ClientError
 from anwansi.client.node import Node
 from anwansi.client.reader import Reader
 
-SYNCED = {"sync": "synced", "rules": 7}
+SYNCED = {"sync": "synced"}
 
 
 class BlockAgeTest(unittest.TestCase):
@@ -34,7 +34,7 @@ class BlockAgeTest(unittest.TestCase):
         self.assertIn("not current", self.ages.why_stale(940_000, {"sync": "syncing"}) or "")
 
     def test_a_chain_that_is_catching_up_is_named_instead_of_the_clock(self) -> None:
-        status = SYNCED | {"rules": 5, "catchUp": {"behindMs": 1_000_000}}
+        status = SYNCED | {"catchUp": {"behindMs": 1_000_000}}
         self.assertIn("catching up", self.ages.why_stale(0, status) or "")
 
     def test_the_chain_must_keep_pace_with_a_clock_that_is_behind(self) -> None:

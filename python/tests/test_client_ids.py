@@ -17,6 +17,7 @@ from anwansi.client import TableError
 from anwansi.client.ids import ADVANCING_CODES, IdWrite, now_ms
 from anwansi.client.order import Order
 from anwansi.client.reader import Entry
+from anwansi.client.transaction import OLDEST_LIVE_RULES
 
 
 def write_at(time_ms: int, removed_ms: int = 0) -> Any:
@@ -36,6 +37,12 @@ def failed(code: str, time_ms: int) -> Entry:
     return Entry(SimpleNamespace(record=record), None, b"")
 
 
+def oldest_live_rules() -> int:
+    versions = (Path(__file__).parents[2] / "protocol/versions.ts").read_text("utf-8")
+    [version] = re.findall(r"oldestLiveRules = (\d+)", versions)
+    return int(version)
+
+
 class Ids(unittest.TestCase):
     def run_call(self, write: Any, *receipts: Entry) -> tuple[TableError, list[int]]:
         """Returns the error of a call on a private network, and the tags that it has sent."""
@@ -52,6 +59,17 @@ class Ids(unittest.TestCase):
 
     def setUp(self) -> None:
         self.first_ms = now_ms()
+
+    def test_a_network_of_old_rules_gets_no_transaction(self) -> None:
+        write = write_at(now_ms())
+        write.bases = None
+        write.reader.head.return_value.state.version = oldest_live_rules() - 1
+        with self.assertRaises(TableError) as raised:
+            IdWrite(write, "id", self.first_ms).apply(is_dev=False)
+        self.assertEqual(raised.exception.code, "NETWORK_RULES_OUTDATED")
+        self.assertEqual(OLDEST_LIVE_RULES, oldest_live_rules())
+        paths = [call.args[0] for call in write.reader.node.view.call_args_list]
+        self.assertNotIn("/v1/transactions", paths)
 
     def test_the_advancing_codes_are_those_of_the_specification(self) -> None:
         rules = (Path(__file__).parents[2] / "spec/protocol/orders.md").read_text("utf-8")

@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { exec } from '../../node/cli/job/exec.ts';
-import { quote } from '../../node/cli/job/quote.ts';
 import { run } from '../../node/cli/job/run.ts';
 import { sql } from '../../node/cli/job/sql.ts';
 import { dev } from '../../node/cli/network/dev.ts';
@@ -144,7 +143,7 @@ describe('defaults in the help', () => {
     expect(spelledDefaults(`\`Rules 1 to 4. Default: $\{defaultRules}.\``)).toEqual([]);
   });
 
-  test.each([run, sql, exec, dev, genesisNew, quote])(
+  test.each([run, sql, exec, dev, genesisNew])(
     'the help of $name states the default rules',
     async (command) => {
       const { out } = await runWords([command], [...command.name.split(' '), '--help-all']);

@@ -58,8 +58,7 @@ export const jobOptions = {
   spare: {
     kind: 'integer',
     placeholder: 'N',
-    describe:
-      'Extra paid validators per part, in case some do not respond. Default: none, or at most one under rules 2 and 3.',
+    describe: 'Extra paid validators per part, in case some do not respond. Default: none.',
     min: 0,
     max: spareCountMax,
   },

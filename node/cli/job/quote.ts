@@ -12,7 +12,6 @@ import {
   defaultAdversary,
   drawPlan,
 } from '../../../protocol/sampling/plan.ts';
-import { defaultRules, isKnownVersion, rulesVersions } from '../../../protocol/versions.ts';
 import type { Estimate } from '../../authoring/workspace.ts';
 import { defaultLoss } from '../../base/defaults.ts';
 import { defaultFee, formatFuel } from '../../program/fuel.ts';
@@ -98,13 +97,6 @@ export const quote = defineCommand({
         'Share of validators assumed to collude: 0.05, 0.1, 0.2, max or quorum ' +
         `(default: ${formatAdversary(defaultAdversary(seatCountMax))} if the network tolerates it, else max).`,
     },
-    rules: {
-      kind: 'integer',
-      placeholder: 'N',
-      describe: `Protocol version to use for pricing (default: ${defaultRules}).`,
-      min: 1,
-      max: 255,
-    },
     ...fuelOptions,
   },
   run: async (context, values) => {
@@ -133,7 +125,6 @@ type QuoteValues = FuelValues & {
   readonly program: string | undefined;
   readonly input: readonly string[];
   readonly params: string | undefined;
-  readonly rules: number | undefined;
 };
 
 type FoundEstimate = { readonly estimate: Estimate; readonly failures: readonly string[] };
@@ -144,12 +135,7 @@ async function estimateOf(
   plan: DrawPlan | null,
   context: Context,
 ): Promise<FoundEstimate | null> {
-  const { program, input, params, rules = defaultRules } = values;
-  if (!isKnownVersion(rules))
-    throw usageError(
-      `there is no protocol version ${rules}`,
-      `Expected ${rulesVersions.join(', ')}.`,
-    );
+  const { program, input, params } = values;
   const requested = fuelLimitsOf(values);
   if (program === undefined) {
     const given = jobOnly.filter((name) => [values[name] ?? []].flat().length > 0);
@@ -160,10 +146,12 @@ async function estimateOf(
     );
   }
   // Loaded on demand, so that printing only the table is fast.
-  const { sandboxProgram, estimateJob, underRules } = await import('../../authoring/workspace.ts');
+  const { sandboxProgram, estimateJob, withPaidTerms } = await import(
+    '../../authoring/workspace.ts'
+  );
   const sandboxed = await sandboxProgram(context, program, params ?? '');
   const measured = await estimateJob(sandboxed, input, requested);
-  const estimate = underRules(measured, requested, rules, plan ?? undefined);
+  const estimate = withPaidTerms(measured, requested, plan ?? undefined);
   if (estimate.reading != null) context.output.note(estimate.reading);
   for (const note of estimate.notes) context.output.warn(note);
   const failures = failureLines(estimate, sandboxed.program, { program, input, params });
@@ -174,7 +162,6 @@ async function estimateOf(
 const jobOnly = [
   'input',
   'params',
-  'rules',
   'fuel',
   'fuelCombine',
   'fuelFold',
@@ -233,7 +220,7 @@ function faulty({ seats }: DrawPlan): number {
 function legend(asked: string, estimate: Estimate | null): readonly string[] {
   const prices = [
     `price      estimated total paid to validators, at ${defaultFee} token per ${formatFuel(fuelUnit)} units of fuel in each execution`,
-    `entry      a job also pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, defaultFee, defaultFee)} at that price, none in protocol version 1`,
+    `entry      a job also pays an entry fee: ${entryFeeOf(estimate?.items.count ?? 0, defaultFee, defaultFee)} at that price`,
     'held       the deposit held until the job ends; the unused part is refunded',
   ];
   return [

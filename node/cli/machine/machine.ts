@@ -378,7 +378,7 @@ const remove = defineCommand({
   writes: true,
   summary:
     'Permanently delete a machine, and reclaim its tokens, deposits and uncopyable capabilities.',
-  examples: [['anwansi machine delete counter', 'Requires counter.admin and protocol version 4.']],
+  examples: [['anwansi machine delete counter', 'Requires counter.admin.']],
   arguments: { name },
   options: { ...accountOptions, priceLimit },
   run: (context, values) =>

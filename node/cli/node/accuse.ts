@@ -10,7 +10,6 @@ import { parseReceipt } from '../../../protocol/receipt/job/receipt.ts';
 import { isStaged, stagedCodec } from '../../../protocol/receipt/job/staged.ts';
 import { proofKindOf } from '../../../protocol/receipt/kind.ts';
 import { parseStateProof } from '../../../protocol/receipt/state/proof.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { nativeSuite } from '../../base/crypto.ts';
 import type { AccountKeys } from '../../client/accounts/signer.ts';
 import type { Client, EpochView } from '../../client/http/http.ts';
@@ -28,19 +27,9 @@ export type Accuser = {
   readonly epoch: EpochView;
 };
 
-/**
- * @throws CliError TRANSACTION_UNSUPPORTED, EVIDENCE_INVALID, EVIDENCE_KNOWN; errors from reading the
- * file
- */
+/** @throws CliError EVIDENCE_INVALID, EVIDENCE_KNOWN; errors from reading the file */
 export async function accuseSigners(file: string, accuser: Accuser): Promise<void> {
   const { client, context, owner } = accuser;
-  const { rules } = await client.status({ signal: context.signal });
-  if (!featuresOf(rules).guardedSeats)
-    throw catalogued(
-      'TRANSACTION_UNSUPPORTED',
-      `this network has rules ${rules}, under which such votes are not evidence`,
-      'Keep the file, and show it to the owners of the other seats.',
-    );
   const actions = accusations(file, await readProof(file), accuser);
   // Send one transaction per seat. In a single transaction, one seat that was already slashed would
   // invalidate all the accusations.

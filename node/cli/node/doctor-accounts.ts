@@ -2,10 +2,9 @@
 import { addressEntry } from '../../../protocol/attest/signer-list.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { isDevGenesis } from '../../../protocol/receipt/trust/trust.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { seatsText } from '../../base/text.ts';
 import { lowBalanceText } from '../../client/accounts/low-balance.ts';
-import type { Client, EpochView, Finding, Status } from '../../client/http/http.ts';
+import type { Client, EpochView, Finding } from '../../client/http/http.ts';
 
 /** In a larger network, the addresses of only this many seats are checked. */
 const checkedSeatCountMax = 128;
@@ -13,7 +12,6 @@ const checkedSeatCountMax = 128;
 /** @param account - The user's account, which is checked along with the owner of this node's seat. */
 export async function accountFindings(
   client: Client,
-  status: Status,
   account: Uint8Array | null,
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
@@ -36,8 +34,7 @@ export async function accountFindings(
         remedy: `anwansi account send --to ${key} --tokens N --key-file FILE`,
       });
   }
-  const hasEntries = featuresOf(status.rules).machines;
-  return [...findings, ...(hasEntries ? await addressFindings(client, epoch, signal) : [])];
+  return [...findings, ...(await addressFindings(client, epoch, signal))];
 }
 
 async function addressFindings(

@@ -90,7 +90,7 @@ export async function diagnose(
     ...(directory === null ? [] : [await disk(directory)]),
     ...(lock === null ? [] : [lock.finding]),
     ...(alive
-      ? ((await accountFindings(client, status.value, options.account ?? null, signal).catch(
+      ? ((await accountFindings(client, options.account ?? null, signal).catch(
           nullIfFailed(signal),
         )) ?? [])
       : []),

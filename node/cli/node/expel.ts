@@ -3,7 +3,6 @@
 import { existsSync, statSync } from 'node:fs';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { ProtocolError } from '../../../protocol/errors.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { poll } from '../../base/async.ts';
 import { operatorPaths } from '../../base/paths.ts';
 import { bareDigits } from '../../base/saved-text.ts';
@@ -18,7 +17,7 @@ import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { leftoverLines, leftoversOf } from './leftovers.ts';
-import { checkVoter } from './motions.ts';
+import { checkOwner } from './motions.ts';
 import { chosenSeat, orderSeatAction, type SeatState, seatOptions, withSeats } from './seat.ts';
 
 type ExpelPlace = Pick<SeatState, 'client' | 'context' | 'values'>;
@@ -52,20 +51,15 @@ export const nodeExpel = defineCommand({
       const seat = epoch.seats.find((one) => one.key === key);
       const isAdmitted =
         seat === undefined && epoch.admissions?.keys.some((one) => one.key === key);
-      const votesOnNewcomers = epoch.rules && featuresOf(epoch.rules.version).expelledNewcomers;
-      const { data, text, keys } =
-        isAdmitted && !votesOnNewcomers
-          ? await refuse(key, place)
-          : await withSeats(values, context, (session) => vote(key, session)).catch(
-              (error: unknown) => {
-                // Rules 5 do not know a key that is waiting for a place, and a guest has no vote.
-                const hasNoVote =
-                  error instanceof ProtocolError &&
-                  ['SEAT_UNKNOWN', 'KEY_MISSING'].includes(error.code);
-                if (hasNoVote && (isAdmitted || seat?.seat === null)) return refuse(key, place);
-                throw error;
-              },
-            );
+      const { data, text, keys } = await withSeats(values, context, (session) =>
+        vote(key, session),
+      ).catch((error: unknown) => {
+        // A guest has no vote, but its own node can refuse the key.
+        const hasNoVote =
+          error instanceof ProtocolError && ['SEAT_UNKNOWN', 'KEY_MISSING'].includes(error.code);
+        if (hasNoVote && (isAdmitted || seat?.seat === null)) return refuse(key, place);
+        throw error;
+      });
       const known = [...keys, ...(seat?.owner ? [seat.owner] : [])];
       // The vote is final by now, so its result is printed in any case.
       const leftovers = await ownDirectory(place)
@@ -109,7 +103,7 @@ function isListed(key: string, { seats, admissions }: EpochView): boolean {
 }
 
 async function vote(key: string, session: SeatState): Promise<Expulsion> {
-  checkVoter(session.epoch, hex(session.owner.publicKey));
+  checkOwner(session.epoch, hex(session.owner.publicKey));
   if (session.epoch.admissions === undefined)
     throw catalogued(
       'SEATS_OPEN',

@@ -8,17 +8,6 @@ import { catalogued } from '../connection/transaction.ts';
 import { defineCommand } from '../frame/command.ts';
 import { orderSeatAction, seatOptions, withSeats } from './seat.ts';
 
-/** @throws CliError unless the account can vote */
-export function checkVoter(epoch: EpochView, owner: string): void {
-  if (epoch.motions === undefined)
-    throw catalogued(
-      'TRANSACTION_UNSUPPORTED',
-      'this vote needs version 5 of the rules',
-      'Switch the network to rules 5 or later. Until then, a closed network can list a key in network.refuse.',
-    );
-  checkOwner(epoch, owner);
-}
-
 /** @throws CliError unless the account owns a seat that is not expelled */
 export function checkOwner({ motions, seats }: EpochView, owner: string): void {
   if (!seats.some((one) => one.owner === owner && !motions?.expelled.includes(one.key)))
@@ -40,7 +29,7 @@ export const nodeRequireAdmission = defineCommand({
   ignoresSaved: ownNodeOptions,
   run: (context, values) =>
     withSeats(values, context, async (session) => {
-      checkVoter(session.epoch, hex(session.owner.publicKey));
+      checkOwner(session.epoch, hex(session.owner.publicKey));
       const { document, cost, epoch } = await orderSeatAction(session, { kind: 'restrict' });
       const { needed, requireAdmission } = epoch.motions!;
       const passed = epoch.admissions !== undefined;

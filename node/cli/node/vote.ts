@@ -18,6 +18,7 @@ import type { LimitsView } from '../../api-schema/limits-view.ts';
 import { spaceText } from '../../api-schema/table-space-text.ts';
 import { byteCount, wholeNumber } from '../../base/printed-values.ts';
 import type { Client } from '../../client/http/http.ts';
+import { OutdatedRulesError } from '../../client/http/live-rules.ts';
 import { accountKey, parseTokens } from '../account/keys.ts';
 import { adminChangeLine, adminLogNote, readAdminChanges } from '../connection/admin-log.ts';
 import { askNode } from '../connection/connect.ts';
@@ -87,15 +88,11 @@ export const nodeVote = defineCommand({
   },
 });
 
-/** @throws CliError if the network's limits cannot change */
+/** @throws OutdatedRulesError */
 async function readLimits(client: Client, { signal }: Context): Promise<OpenLimits> {
   const limits = await client.limits({ signal });
   if (limits.motions !== undefined) return { ...limits, motions: limits.motions };
-  throw catalogued(
-    'TRANSACTION_UNSUPPORTED',
-    'the limits of a network can change only from rules 7',
-    'Upgrade the validators. Each then runs: anwansi node rules --ready 7',
-  );
+  throw new OutdatedRulesError((await client.status({ signal })).rules);
 }
 
 function voteCommand(number: number, change: LimitChangeDetails): string {

@@ -132,7 +132,7 @@ export async function proved(
   if (!sameBytes(entry.key, key))
     throw refuted('CLIENT_PROOF_OTHER', `it is for ${formatStateKey(entry.key)}`);
   const read = Promise.resolve({ blockTimeMs: entry.timeMs });
-  const freshness = await currentRead(client, read, { signal, trust });
+  const freshness = await currentRead(client, read, { signal });
   await saveProof(file, bytes, output);
   const again = `anwansi verify ${file} --trust ${trustWord(trust, trustName)}`;
   output.note(`proof ${file}, height ${entry.height}; check it offline: ${again}`);

@@ -27,6 +27,7 @@ import { ClientError } from '../../program/error.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, isOverload, isRefusal, nullIfCode, nullIfFailed } from '../http/error.ts';
 import type { Client, Status, TransactionView } from '../http/http.ts';
+import { checkLiveRules } from '../http/live-rules.ts';
 import type { Submitting } from '../http/overload.ts';
 import { type Retrier, retryWhileDown } from '../http/retry.ts';
 import { nodeListOf } from '../http/transport.ts';
@@ -89,7 +90,7 @@ export type TransactionOutcome = {
   /**
    * - `ordered`: the node reports that the transaction is final.
    * - `gone`: it is proved that none of its actions was applied or ever will be. Either it expired, or
-   *   (from rules 4 on) it failed at `height` and paid its price.
+   *   it failed at `height` and paid its price.
    * - `unknown`: the network stalled, or the node did not prove a failure. Check the balance.
    */
   readonly state: 'ordered' | 'gone' | 'unknown';
@@ -154,6 +155,7 @@ export async function transactOn<Found = never>(
   request: TransactionRequest,
   options: TransactionOptions<Found>,
 ): Promise<TransactionOutcome | NoInfer<Found>> {
+  checkLiveRules(options.status);
   const { node, signal = new AbortController().signal } = request;
   // An accusation cannot wait: the bond could be released while chain time runs fast.
   const isUrgent = request.actions.some(({ kind }) => kind === 'accuse');

@@ -126,7 +126,7 @@ export async function installProgram(
   const isInstalled = !(program && head.program && sameBytes(head.program, blobCid(program)));
   const isSent = !isDryRun && (isInstalled || !isProgramOnly);
   if (isSent) await requestedControl(session, head, settings);
-  checkInstallable(session, program, await session.node.status({ signal }), head);
+  checkInstallable(program, head);
   checkProgramSeparator(program, separatorOf(head));
   if (unchecked || program === null || !isDefinitionProgram(program)) {
     const replaced = unchecked || !isInstalled ? null : await installedDefinition(session, head);

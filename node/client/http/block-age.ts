@@ -50,9 +50,9 @@ export function sightingAfter(last: BlockSighting | null, timeMs: number): Block
   return { timeMs, ageMs, wallMs: Date.now(), monotonicMs: performance.now() };
 }
 
-/** What a node says about itself. Only `slow-chain` is in its favor: chain time lags, but blocks are current. */
+/** What a node says about itself. */
 export type NodeState =
-  | { readonly kind: 'unknown' | 'synced' | 'catching-up' | 'slow-chain' }
+  | { readonly kind: 'unknown' | 'synced' | 'catching-up' }
   | { readonly kind: 'syncing' | 'stalled'; readonly code: string };
 
 /** @param maxAgeMs - A limit that the caller has chosen gets no slack for the clock. */
@@ -76,8 +76,7 @@ export function blockAge(
 
 /** The default clock age. Only a clock that agrees with the block can overrule a node that doubts itself. */
 function forgivenMs(offMs: number, node: NodeState): number {
-  if ('code' in node) return Math.abs(offMs);
-  return node.kind === 'slow-chain' ? 0 : offMs - clockSlackMs;
+  return 'code' in node ? Math.abs(offMs) : offMs - clockSlackMs;
 }
 
 function causeText(node: NodeState, isByClock: boolean): string {

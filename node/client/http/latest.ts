@@ -1,6 +1,4 @@
 /** Rejects or marks the reads of the latest state whose block is too old, as `block-age.ts` decides. */
-import { isDevGenesis, type Trust } from '../../../protocol/receipt/trust/trust.ts';
-import { featuresOf, isKnownVersion } from '../../../protocol/versions.ts';
 import type { Freshness } from '../../api-schema/freshness.ts';
 import type { ReportedFreshness, Status } from '../../api-schema/schemas.ts';
 import { plainText } from '../../base/text.ts';
@@ -22,8 +20,7 @@ export type StaleOptions = {
 };
 
 type Dated = { readonly blockTimeMs?: number | undefined };
-type Judging = Asking &
-  Pick<StaleOptions, 'maxAgeMs'> & { readonly trust?: Trust | null | undefined };
+type Judging = Asking & Pick<StaleOptions, 'maxAgeMs'>;
 
 /** The age that a block has now, against a limit or the default. */
 export type AgeOfBlock = (maxAgeMs?: number) => BlockAge;
@@ -67,14 +64,10 @@ export async function currentRead<T extends Dated>(
   return announce((await current(read, judging)).value);
 }
 
-/** Under early rules, a resumed development network lags for days. Its proofs can be forged anyway. */
-function stateOf(status: Status | null, trust: Judging['trust']): NodeState {
+function stateOf(status: Status | null): NodeState {
   if (status === null) return { kind: 'unknown' };
-  const { sync, reason, rules } = status;
+  const { sync, reason } = status;
   if (sync !== 'synced') return { kind: sync, code: plainText(reason?.code ?? sync, 64) };
-  const mayLag = isKnownVersion(rules) && !featuresOf(rules).timeJumps;
-  const isTrusting = !trust || trust.kind === 'dev' || isDevGenesis(trust);
-  if (mayLag && isTrusting) return { kind: 'slow-chain' };
   return { kind: status.catchUp === undefined ? 'synced' : 'catching-up' };
 }
 
@@ -93,8 +86,7 @@ export function latestReads(
     return last.status;
   };
   const freshnessAt = (blockTimeMs: number, node: NodeState): Freshness => {
-    const strict = node.kind === 'slow-chain' ? ({ kind: 'unknown' } as const) : node;
-    const { leftMs, reason } = blockAge(proved.sighting, blockTimeMs, strict);
+    const { leftMs, reason } = blockAge(proved.sighting, blockTimeMs, node);
     const staleWarning = leftMs > 0 ? null : `the data may be stale: the node ${reason}`;
     return { blockTimeMs, staleWarning };
   };
@@ -106,7 +98,7 @@ export function latestReads(
   const orUnknown = <T>(read: Promise<T>, asking?: Asking): Promise<T> =>
     read.catch(async (error: unknown) => {
       const status = onStale !== undefined && isNotFound(error) && (await recentStatus(asking));
-      if (status) announce(freshnessAt(status.final.timeMs, stateOf(status, null)));
+      if (status) announce(freshnessAt(status.final.timeMs, stateOf(status)));
       throw error;
     });
   return {
@@ -127,7 +119,7 @@ export function latestReads(
     current: async (read, judging) => {
       const [value, status] = await Promise.all([orUnknown(read, judging), recentStatus(judging)]);
       const { blockTimeMs = status?.final.timeMs ?? 0 } = value;
-      const node = stateOf(status, judging.trust);
+      const node = stateOf(status);
       const age: AgeOfBlock = (maxAgeMs) => blockAge(proved.sighting, blockTimeMs, node, maxAgeMs);
       const { leftMs, reason } = age(judging.maxAgeMs ?? ownMs);
       if (!(leftMs > 0)) throw new ClientError({ code: 'CLIENT_NODE_BEHIND', url, reason });

@@ -3,7 +3,6 @@
 import type { Job } from '../../../protocol/job/job.ts';
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
 import { slowItemMsMax } from '../../../protocol/params.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { fetchedBytesPerMs } from '../../program/measure.ts';
 import type { Anchor, Gateway } from './gateway.ts';
 
@@ -60,10 +59,9 @@ const backlogMsMax = 5_000;
 export function underLoad(
   job: Job,
   { backlogMs = 0 }: Pick<Anchor, 'backlogMs'>,
-  { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
+  { seats }: Pick<Gateway, 'seats'>,
 ): Job {
-  // The long deadlines of version 1 already allow for a backlog.
-  if (backlogMs <= 0 || !featuresOf(rules).shortWindows) return job;
+  if (backlogMs <= 0) return job;
   const itemsOfLane = Math.ceil(job.input.items / planOf(job, seats, 0).lanes);
   const backlogPerItemMs = Math.floor(Math.min(backlogMs, backlogMsMax) / itemsOfLane);
   return { ...job, slowItemMs: Math.max(job.slowItemMs, backlogPerItemMs) };
@@ -72,10 +70,7 @@ export function underLoad(
 /** Beyond this number, seats are assumed to fetch the input from each other. */
 const fetcherCountMax = 8;
 
-/**
- * Number of seats that share the uplink of the submitter's node. The long deadlines of version 1 already
- * allow for them.
- */
-export function fetcherCount({ rules, seats }: Gateway): number {
-  return featuresOf(rules).shortWindows ? Math.min(seats, fetcherCountMax) : 1;
+/** Number of seats that share the uplink of the submitter's node. */
+export function fetcherCount({ seats }: Gateway): number {
+  return Math.min(seats, fetcherCountMax);
 }

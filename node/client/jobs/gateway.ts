@@ -23,6 +23,7 @@ import { provedFate, provedValue } from '../accounts/fate.ts';
 import { awaitChainTime } from '../http/catch-up.ts';
 import { ApiError, malformed, nullIfNotFound } from '../http/error.ts';
 import type { Client } from '../http/http.ts';
+import { checkLiveRules } from '../http/live-rules.ts';
 import { type Retrier, retryStreamWhileDown, retryWhileDown } from '../http/retry.ts';
 
 /** A job as one node reports it: provisional until the job has ended, and never verified. */
@@ -54,7 +55,7 @@ export type Anchor = {
   readonly height: number;
   readonly hash: Uint8Array;
   readonly timeMs: number;
-  /** The current minimum fee for a job; 0 in networks of version 1. */
+  /** The current minimum fee for a job. */
   readonly leastFee: bigint;
   /** The node's estimate of how long the pending work will take. */
   readonly backlogMs?: number | undefined;
@@ -67,8 +68,6 @@ export type Anchor = {
 export type Gateway = {
   readonly genesis: Genesis;
   readonly network: Uint8Array;
-  /** The rules version at the latest anchor, or when the gateway was opened. It never decreases. */
-  readonly rules: number;
   /** The number of seats when the gateway was opened. */
   readonly seats: number;
   /** Waits while chain time catches up with the clock. See {@link awaitChainTime}. */
@@ -133,7 +132,7 @@ export type RemoteOptions = {
 /**
  * Opens a gateway to a node's network. The genesis is fetched once and must match the network id that
  * the node reports.
- * @throws ApiError, ClientError; the signal's reason
+ * @throws ApiError, ClientError, OutdatedRulesError; the signal's reason
  */
 export async function remoteGateway(
   client: Client,
@@ -150,27 +149,22 @@ export async function remoteGateway(
       said: status.network,
       found: hex(network),
     });
+  checkLiveRules(status);
   const uploading = (signal: AbortSignal) => ({
     signal,
     ifLacking: true,
     submitter: submitter?.(),
   });
   const placed = new Set<string>();
-  let rules = status.rules;
   const retrier = (signal: AbortSignal): Retrier => ({ ...retryPolicy, signal });
   const source = (signal: AbortSignal) => ({ node: client, genesis, retrier: retrier(signal) });
   return {
     genesis,
     network,
-    get rules() {
-      return rules;
-    },
     seats: status.seats,
     anchor: async (signal, isResubmission) => {
       const basis = { genesis, status: await client.status({ signal }), isResubmission };
-      const now = await awaitChainTime(client, basis, retrier(signal));
-      const { final, leastFee, backlogMs } = now;
-      rules = Math.max(rules, now.rules);
+      const { final, leastFee, backlogMs } = await awaitChainTime(client, basis, retrier(signal));
       const { height, hash, timeMs } = final;
       return { height, hash: unhex(hash)!, timeMs, leastFee: BigInt(leastFee), backlogMs };
     },

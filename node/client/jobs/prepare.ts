@@ -8,7 +8,6 @@ import {
   type Job,
   jobCodec,
   jobId,
-  knowsAdversary,
   type SignedJob,
 } from '../../../protocol/job/job.ts';
 import { planOf } from '../../../protocol/ledger/jobs/draw.ts';
@@ -154,9 +153,6 @@ export async function prepareJob(
   const { program, input } = options;
   const generated = isGenerated(options);
   const given = checkParameters(options.parameters);
-  // Refuse a program that the network cannot run, before anything is uploaded.
-  rewriterFields(program, gateway.rules);
-  checkAdversary(options, gateway);
   const programCid = await gateway.putBlob(program.bytes, signal);
   const programPath = await gateway.file(programCid, signal);
   const requested = { ...options.freeFuel, ...options.fuel };
@@ -192,12 +188,6 @@ export async function prepareJob(
   return signUploaded(options, uploaded, { gateway, keys }, signal);
 }
 
-/** Fails before the job is uploaded or measured. @throws ClientError */
-function checkAdversary({ adversary }: JobOptions, { rules }: Gateway): void {
-  if (!knowsAdversary(featuresOf(rules), adversary))
-    throw new ClientError({ code: 'JOB_ADVERSARY_UNSUPPORTED', rules });
-}
-
 /** A program and an input that the node has, with their measurement. */
 export type UploadedJob = Pick<PreparedJob, 'measured' | 'places'> & {
   readonly programCid: Cid;
@@ -218,7 +208,6 @@ export async function signUploaded(
   { gateway, keys }: Pick<Submitter, 'gateway' | 'keys'>,
   signal: AbortSignal,
 ): Promise<PreparedJob> {
-  checkAdversary(options, gateway);
   const { program } = options;
   const {
     programCid,
@@ -239,7 +228,7 @@ export async function signUploaded(
   const unpaid: Job = {
     version: protocolVersion,
     rewriter: rewriterVersion,
-    ...rewriterFields(program, gateway.rules),
+    ...rewriterFields(program),
     costTable: costTableVersion,
     network: gateway.network as Digest,
     submitter: keys.publicKey,
@@ -254,7 +243,7 @@ export async function signUploaded(
     tier: options.tier ?? 'exact',
     lossExponent: options.lossExponent,
     adversary: options.adversary,
-    spare: options.spare ?? defaultSpare(options, gateway),
+    spare: options.spare ?? 0,
     fuelItem: limits.item,
     fuelCombine: limits.combine,
     fuelFold: limits.fold,
@@ -271,9 +260,7 @@ export async function signUploaded(
     ...anchored(anchor, fees),
     waves: waveCountMin,
   };
-  const job = featuresOf(gateway.rules).paidCombines
-    ? withPaidCombines(unpaid, options, { measured, items }, gateway.seats)
-    : unpaid;
+  const job = withPaidCombines(unpaid, options, { measured, items }, gateway.seats);
   const backlogMs = Math.max(anchor.backlogMs ?? 0, uploaded.backlogMs ?? 0);
   const timed = underLoad(withOpening(job, gateway), { backlogMs }, gateway);
   const named = await signJob(withTransfer(timed, transfer, gateway.seats), gateway, keys, signal);
@@ -340,7 +327,7 @@ export async function renewJob(
  */
 export function defaultSpare(
   { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
-  { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
+  { rules, seats }: { readonly rules: number; readonly seats: number },
 ): number {
   const { tiers, fixedOrder } = featuresOf(rules);
   if (!tiers || fixedOrder || tier === 'none') return 0;

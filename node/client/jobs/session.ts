@@ -21,12 +21,12 @@ import type { JobOptions } from './prepare.ts';
 export type JobSettings = {
   /**
    * Accepted probability of a wrong result: a power of ten, 1e-15 to 0.1 (default: 1e-9). `none` runs
-   * the job on one seat per lane, without any check; networks with rules 1 do not support it.
+   * the job on one seat per lane, without any check.
    */
   readonly loss?: number | 'none' | undefined;
   /**
-   * Share of seats that may collude (default: 0.2, in small networks `max`). With `quorum`, which needs
-   * rules 6, more than two thirds of the seats must agree on the result.
+   * Share of seats that may collude (default: 0.2, in small networks `max`). With `quorum`, more
+   * than two thirds of the seats must agree on the result.
    */
   readonly adversary?: 0.05 | 0.1 | 0.2 | 'max' | 'quorum' | undefined;
   /**

@@ -15,10 +15,7 @@ import { type AccountRequest, openSession } from './session.ts';
 
 export type { AskOptions, GiveOptions, MachineAccount, SendOptions };
 
-/**
- * Opens an account for creating machines and sending them messages.
- * @throws MachineError MACHINES_UNSUPPORTED
- */
+/** Opens an account for creating machines and sending them messages. */
 export async function openAccount(request: AccountRequest): Promise<MachineAccount> {
   checkOptions('openAccount', request, accountOptionNames, [...accountSafeguards, 'budget']);
   const session = await openSession(request);

@@ -4,7 +4,6 @@ import { hex, unhex } from '../../../protocol/bytes.ts';
 import { hash } from '../../../protocol/crypto/hash.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { builtInAt } from '../../../protocol/machine/capability.ts';
-import { turnBatchCountMax } from '../../../protocol/machine/turn.ts';
 import {
   emptyUpdate,
   heldIn,
@@ -15,7 +14,6 @@ import {
 } from '../../../protocol/machine/value.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { freshNonce } from '../../api-schema/nonce.ts';
 import { abortable, type Semaphore, semaphore } from '../../base/async.ts';
 import { defaultBudgetFactor } from '../../base/defaults.ts';
@@ -40,10 +38,8 @@ import { type NeedsProof, sharing, UpdateGoneError } from './outbox.ts';
 import { openReader } from './reading.ts';
 import { type AccountSession, checkLimits, inAnswerTime, rememberedCountMax } from './session.ts';
 
-/** Maximum unanswered messages to one machine: three full turns, which leaves inbox room for others. */
-const unansweredCountMax = 3 * turnBatchCountMax;
-/** The same limit from rules 4 on, where one sender gets up to 768 inbox slots. */
-const sharedUnansweredMax = 512;
+/** Maximum unanswered messages to one machine, where one sender gets up to 768 inbox slots. */
+const unansweredCountMax = 512;
 /** After this many milliseconds a message frees its slot, because a machine may answer much later. */
 const unansweredMsMax = 10_000;
 /** Maximum number of programs cached for `ask`. Each has at most 4 MiB. */
@@ -211,16 +207,14 @@ function openCalls(session: AccountSession, saw: (key: string) => void) {
 }
 
 /** Returns a function that sends an update with one message, and waits for the answer. */
-function openExchange({ signal, rules, inbox, outbox }: AccountSession) {
+function openExchange({ signal, inbox, outbox }: AccountSession) {
   const awaitAnswer = openAnswers(inbox);
   const unanswered = new Map<string, Semaphore>();
   /** Waits until another message would not overflow a machine's inbox. Returns a release function. */
   const takeSlot = async (target: Uint8Array): Promise<() => void> => {
     if (builtInAt(target) !== null) return () => undefined;
     const name = hex(target);
-    const slots =
-      unanswered.get(name) ??
-      semaphore(featuresOf(rules).sharedLanes ? sharedUnansweredMax : unansweredCountMax);
+    const slots = unanswered.get(name) ?? semaphore(unansweredCountMax);
     unanswered.set(name, slots);
     let give: (() => void) | null = await slots.take(signal);
     return () => {

@@ -13,7 +13,6 @@ import {
   updateShape,
 } from '../../../protocol/machine/value.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { awakeTimer, sharedSignal } from '../../base/async.ts';
 import { MachineError, publicAddress, unpacking } from '../../program/machine.ts';
 import { retryPolicyOf, type TransactionRequest } from '../accounts/transaction.ts';
@@ -30,14 +29,10 @@ export type AccountRequest = Omit<TransactionRequest, 'actions'>;
 
 export type AccountSession = Awaited<ReturnType<typeof openSession>>;
 
-/** @throws MachineError MACHINES_UNSUPPORTED */
 export async function openSession(request: AccountRequest) {
   const { node } = request;
   const signal = sharedSignal(request.signal);
-  const [genesis, status] = await Promise.all([node.genesis({ signal }), node.status({ signal })]);
-  const rules = status.rules;
-  if (!featuresOf(rules).machines)
-    throw new MachineError('MACHINES_UNSUPPORTED', `the network runs protocol version ${rules}`);
+  const genesis = await node.genesis({ signal });
   const { publicKey: address, keyedHash } = request.keys ?? devAccount(0);
   const price = machinePrice({ genesis });
   const inbox = { node, address, retryPolicy: { ...retryPolicyOf(request), signal } };
@@ -87,7 +82,6 @@ export async function openSession(request: AccountRequest) {
     node,
     signal,
     genesis,
-    rules,
     address,
     keyedHash,
     price,

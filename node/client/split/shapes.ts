@@ -100,7 +100,7 @@ export const uncertifiedText = 'not certified in time';
 export function groupText(job: JobSplit): string {
   return isSplitGroup(job)
     ? 'Several lanes ran these transactions in parts. The merge ran any call whose part was late, or whose reads had changed.'
-    : 'These messages ran on one lane. Bulk batches are split among lanes, and under rules 7, so are transactions, if the previous group had many expensive calls with few conflicts.';
+    : 'These messages ran on one lane. Bulk batches are split among lanes, and so are transactions, if the previous group had many expensive calls with few conflicts.';
 }
 
 export function scanText({ scanned }: JobSplit): string {

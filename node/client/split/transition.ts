@@ -43,7 +43,7 @@ import {
 const caveats = {
   pruned: 'This node lacks the blocks of this transition. It has pruned them, or it joined later.',
   incomplete:
-    'This node does not list all jobs of this transition. It may have run an earlier release at the time, and under rules 7 it keeps the job of a group for 30 days.',
+    'This node does not list all jobs of this transition. It may have run an earlier release at the time, and it keeps the job of a group for 30 days.',
   unproved: 'This node has not proved all jobs of this transition.',
   failed: 'The transition failed, so its receipt does not show whether it had further jobs.',
 } as const;

@@ -6,7 +6,6 @@ import type { TableHead, TransitionRequest } from '../../../protocol/ledger/tabl
 import type { Cid } from '../../../protocol/merkle/blob.ts';
 import { programBytesMax } from '../../../protocol/params.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { transactExport } from '../../../protocol/wasm/abi.ts';
 import { cidView } from '../../api-schema/table-views.ts';
 import { abortable, wholeWithin } from '../../base/async.ts';
@@ -16,18 +15,13 @@ import type { TableBatch } from '../../verifier/tables/batch.ts';
 import { TableError, wrongAnswer } from '../../verifier/tables/error.ts';
 import { askAnyNode } from '../http/any-node.ts';
 import { ApiError } from '../http/error.ts';
-import type { Client, Status } from '../http/http.ts';
+import type { Client } from '../http/http.ts';
 import type { KnownProgram, TableEntry, TableSession } from './session.ts';
 
 export type { TableEntry };
 
 /** The first one that a program exports is its default. */
 export const tableEntries: readonly TableEntry[] = ['transact', 'step'];
-
-/** Without a status, the answer is that of the network's first rules. */
-export function hasLargeOrders({ genesis }: TableSession, status?: Pick<Status, 'rules'>): boolean {
-  return featuresOf(status?.rules ?? genesis.version).largeOrders;
-}
 
 /** A program without `transact` is taken to have a step, as the ledger does. */
 export function knownProgram(bytes: Uint8Array): KnownProgram {
@@ -159,21 +153,7 @@ function needsFormat2(name: string): TableError {
   );
 }
 
-/**
- * Rejects a program with `transact` that the network or the table could not run.
- * @param head - Omit it for a new table of format 2.
- */
-export function checkInstallable(
-  session: TableSession,
-  program: Uint8Array | null | undefined,
-  status: Pick<Status, 'rules'>,
-  head?: TableHead,
-): void {
-  if (!program || !exportsTransact(program)) return;
-  if (!hasLargeOrders(session, status))
-    throw new TableError(
-      'TABLE_TRANSACT_UNSUPPORTED',
-      'the program exports transact, which needs rules 6, but the network runs earlier rules; start from `anwansi program new NAME --template step`, or ask the operators to switch the network to rules 6 or later',
-    );
-  if (head !== undefined && head.format === 1) throw needsFormat2(head.name);
+/** Rejects a program with `transact` that the table could not run. */
+export function checkInstallable(program: Uint8Array | null | undefined, head: TableHead): void {
+  if (program && head.format === 1 && exportsTransact(program)) throw needsFormat2(head.name);
 }

@@ -5,11 +5,9 @@ import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { recent } from '../../../protocol/lru.ts';
 import { devAccountSeed, type KeysOf } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { isDevGenesis, parseTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { sharedSignal } from '../../base/async.ts';
 import { withoutRepeats } from '../../base/text.ts';
 import type { FiledExecutor } from '../../sandbox/executor/thread.ts';
-import { TableError } from '../../verifier/tables/error.ts';
 import { retryPolicyOf } from '../accounts/transaction.ts';
 import { anyTerms, trustedGenesis, trustOf } from '../trust-option.ts';
 import { tableEndpoints } from './endpoints.ts';
@@ -32,13 +30,7 @@ export async function sessionOn(
 ): Promise<TableSession> {
   const { node, keys: given, onAdvice = console.warn } = options;
   const signal = sharedSignal(options.signal);
-  const [genesis, status] = await Promise.all([
-    trustedGenesis(node, trustOf(options.trust), signal),
-    node.status({ signal }),
-  ]);
-  const { rules } = status;
-  if (!featuresOf(rules).tables)
-    throw new TableError('TABLES_UNSUPPORTED', `the network runs protocol version ${rules}`);
+  const genesis = await trustedGenesis(node, trustOf(options.trust), signal);
   const trust = trustOf(options.trust) ?? anyTerms(parseTrust(await node.trust({ signal })));
   // Keys from a seed make the same signatures with any implementation, and the portable one is far slower.
   const seed = given === undefined ? devAccountSeed(0) : seedOf(given);

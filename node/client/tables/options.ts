@@ -53,7 +53,7 @@ export type TableSettings = OwnerSettings & {
 export type NewTable = TableSettings &
   TableFormatOptions & {
     readonly lossExponent?: number | undefined;
-    /** `quorum` needs rules 6: more than two thirds of the validators must then agree on each write. */
+    /** With `quorum`, more than two thirds of the validators must agree on each write. */
     readonly adversary?: TableHead['adversary'] | undefined;
     /** A function may be called several times, and must return the same rows each time. */
     readonly rows?: readonly TableRow[] | (() => Streamed<TableRow>) | undefined;

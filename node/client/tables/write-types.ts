@@ -10,7 +10,7 @@ import type { WriteDeadline } from './order/deadline.ts';
 export type WriterSendOptions = WriteDeadline & {
   /**
    * What this transaction has in common with others, such as a warehouse. Transactions with equal hints run in
-   * the same part of their group. A hint never changes a result, and is not sent before rules 7.
+   * the same part of their group. A hint never changes a result.
    */
   readonly hint?: string | number | null | undefined;
 };

@@ -11,8 +11,6 @@ from .node import STALE_MS, code_in
 CLOCK_SLACK_MS = 70_000
 # The chain may fall behind by 1% of the elapsed time, so that no drift of a clock adds up.
 LEAST_PACE = 0.99
-# Under earlier rules, chain time lags for long after an outage.
-TIME_JUMP_RULES = 6
 
 
 @dataclass(frozen=True)
@@ -28,9 +26,8 @@ class _Sighting:
 class BlockAges:
     """Compares the chain's progress with the time that one client has seen pass."""
 
-    def __init__(self, is_development: bool = False, max_age_ms: float | None = None) -> None:
+    def __init__(self, max_age_ms: float | None = None) -> None:
         self.max_age_ms = max_age_ms
-        self._is_development = is_development
         self._lock = threading.Lock()
         self._last: _Sighting | None = None
 
@@ -52,8 +49,6 @@ class BlockAges:
         if limit_ms is None:
             limit_ms = 0 if sync == "stalled" else STALE_MS
             clock_ms = abs(off_ms) if is_doubted else off_ms - CLOCK_SLACK_MS
-            may_lag = sync == "synced" and status.get("rules") in range(TIME_JUMP_RULES)
-            clock_ms = 0 if may_lag and self._is_development else clock_ms
         if max(elapsed_ms, clock_ms) < limit_ms:
             return None
         old = f"a block that is {max(elapsed_ms, off_ms) / 1_000:.0f} s old"

@@ -117,7 +117,7 @@ class Client:
         # With a trust file, the node is not asked: its failure would not say `may_be_applied`.
         self._network = self._trust.network or self._node.ask(_dev_network)
         self._is_dev = self._trust.network is None or are_dev_seats(self._trust.checkpoint["seats"])
-        self._ages = BlockAges(self._is_dev, max_age_ms)
+        self._ages = BlockAges(max_age_ms)
         if self._account is None and self._is_dev:
             self._account = Account(tagged("dev", "account", 0))
 

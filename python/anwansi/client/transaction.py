@@ -14,7 +14,7 @@ from ..checker.proofs import message
 from ..checker.values import encode
 from ..errors import printable
 from .batch import Batch
-from .errors import TableError, wrong_answer
+from .errors import TableError
 from .keys import Signer
 from .node import current_status, number_in
 from .programs import entries_of, fetch_program
@@ -26,6 +26,8 @@ SMALL_FUEL, LARGE_FUEL_MAX, MESSAGE_FUEL_MAX = 2**27, 2**33, 2**30
 TRANSACTION_FUEL = 2**26
 ROUND_COUNT_MAX = 8
 LIFE_MS = 30_000
+# Earlier rules are only verified.
+OLDEST_LIVE_RULES = 7
 # The numbers of the action `table`, and of its change `order`.
 TABLE_ACTION, ORDER_CHANGE = 8, 6
 SPACE_WARNING_SECONDS = 3_600
@@ -80,6 +82,7 @@ class Transaction:
         known = _recent_basis(write) if may_reuse else None
         self.is_reused = known is not None
         head = known.head if known else reader.head()
+        _check_live_rules(head.state.version)
         _check_accepted(write, head.value)
         genesis = head.state.genesis
         unit = max(1, getattr(genesis, "leastFee", 0)) if genesis.contracts == "fees" else 0
@@ -147,6 +150,15 @@ def _account_view(write: Write, needed: int = 0) -> dict[str, Any]:
     return write.reader.node.view(path, flaw_of=lambda view: number_in(view, "tokens") < needed)
 
 
+def _check_live_rules(rules: int) -> None:
+    if rules < OLDEST_LIVE_RULES:
+        needed = f"new work needs rules {OLDEST_LIVE_RULES} or later"
+        reason = f"the network still has rules {rules}, but {needed}"
+        raise TableError(
+            "NETWORK_RULES_OUTDATED", f"{reason}; upgrade its validators to this release"
+        )
+
+
 def _check_accepted(write: Write, head: Any) -> None:
     account = write.account.public_key
     owners = head.control.owners if hasattr(head, "control") else [head.owner]
@@ -178,16 +190,11 @@ def _fuel_fields(write: Write, head: Entry) -> list[int]:
 
     They are the library's, because running out of fuel is the outcome of an id (Z75).
     """
-    rules, count, fuel = head.state.version, len(write.batch.keys), write.fuel
-    is_short = write.batch.fits(**SMALL)
-    if rules < 5:
-        raise TableError("TRANSACTION_UNSUPPORTED", "an id needs protocol version 5")
-    if rules == 5 and not is_short:
-        raise wrong_answer("a state without large orders, after one with them")
+    count, fuel = len(write.batch.keys), write.fuel
     if _entry_for(write, head.value) == "transact":
         fuel = fuel or TRANSACTION_FUEL
         return [fuel, min(2**28 + count * (fuel + 2**26), LARGE_FUEL_MAX), 0]
-    if rules == 5 or (count == 1 and fuel is None and is_short):
+    if count == 1 and fuel is None and write.batch.fits(**SMALL):
         return [fuel or SMALL_FUEL]
     declared = SMALL_FUEL + count * max(SMALL_FUEL, 2 * (fuel or 0))
     return [fuel or MESSAGE_FUEL_MAX, min(declared, LARGE_FUEL_MAX)]

@@ -93,7 +93,6 @@ test.each([
 ])('with the hint %s, an order takes %i lines of a quarter of its size', async (hint, expected) => {
   const counts: number[] = [];
   const writer = callWriter({
-    isLarge: () => true,
     pages: () => 0,
     apply: async (bytes, count, { hints }) => {
       counts.push(count);

@@ -134,9 +134,6 @@ function limitedGateway(gateway: Gateway): Gateway {
   const receipts = limit(2);
   return {
     ...gateway,
-    get rules() {
-      return gateway.rules;
-    },
     putBlob: (bytes, signal) => blobs(signal, () => gateway.putBlob(bytes, signal)),
     putBlobs: (all, signal) => blobs(signal, () => gateway.putBlobs(all, signal)),
     putList: (entries, signal) => lists(signal, () => gateway.putList(entries, signal)),

@@ -2,7 +2,6 @@
 import { planOf } from '../../../../protocol/ledger/jobs/draw.ts';
 import type { Cid } from '../../../../protocol/merkle/cid.ts';
 import { subtaskCountMax } from '../../../../protocol/params.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import { fillerItem } from '../../../engines/sql/stages/exchange.ts';
 import type { StageJob } from '../../../engines/sql/stages/run.ts';
 import type { Gateway } from '../../jobs/gateway.ts';
@@ -28,10 +27,9 @@ export type PaddedInput = Pick<SuppliedInput, 'list' | 'places'> & {
  */
 export function paddedItemCount(
   { adversary, lossExponent, tier = 'exact' }: Pick<JobPlan, 'adversary' | 'lossExponent' | 'tier'>,
-  { rules, seats }: Pick<Gateway, 'rules' | 'seats'>,
+  { seats }: Pick<Gateway, 'seats'>,
 ): number {
-  const terms = { adversary, lossExponent, subtasks: subtaskCountMax };
-  return 2 * planOf(featuresOf(rules).tiers ? { ...terms, tier } : terms, seats, 0).lanes;
+  return 2 * planOf({ adversary, lossExponent, tier, subtasks: subtaskCountMax }, seats, 0).lanes;
 }
 
 /** @param countMin - Fillers are appended up to this number of items. */

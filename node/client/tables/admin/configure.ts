@@ -10,12 +10,10 @@ import {
 import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import type { Cid } from '../../../../protocol/merkle/cid.ts';
 import { writerCountMax } from '../../../../protocol/table/encoding/change.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
 import { anyTerms } from '../../trust-option.ts';
 import type { TableSettings } from '../options.ts';
-import { currentHead } from '../read/current-head.ts';
 import { latestHead } from '../read/read.ts';
 import { liveTable, orderChange, type TableSession } from '../session.ts';
 import { changesControl, checkApproved, chosenControl, sortedAccounts } from './owners.ts';
@@ -65,33 +63,21 @@ export async function requestedControl(
   return changesControl(requested) && chosenControl(session, requested, before);
 }
 
-/** From rules 6, the ledger rejects the change unless the table still has the settings of `known`. */
+/** The ledger rejects the change unless the table still has the settings of `head`. */
 export async function replaceSettings(
   session: TableSession,
   table: Uint8Array,
-  known: TableHead,
+  head: TableHead,
   requested: TableSettings,
 ): Promise<void> {
-  let head = known;
-  let control = await requestedControl(session, head, requested);
-  const status = await session.node.status({ signal: session.signal });
-  const given = await settingsOf(session, requested, head);
-  const { replacedSettings } = featuresOf(status.rules);
-  // The kept settings are signed too, so a node that chose them could restore old ones, or seal them.
-  const keepsSettings =
-    control || requested.program === undefined || requested.writers === undefined;
-  if (keepsSettings && !replacedSettings) {
-    head = await currentHead(session, table);
-    control = await requestedControl(session, head, requested);
-  }
-  const { program } = requested.program === undefined ? head : given;
-  const { writers } = requested.writers === undefined ? head : given;
+  const control = await requestedControl(session, head, requested);
+  const { program, writers } = await settingsOf(session, requested, head);
   await decide(session, {
     kind: 'configure',
     table,
     program,
     writers: writers && head.control ? sortedAccounts(writers) : writers,
     ...(control && { control }),
-    ...(replacedSettings && { replaces: settingsId(table, head) }),
+    replaces: settingsId(table, head),
   });
 }

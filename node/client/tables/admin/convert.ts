@@ -19,7 +19,6 @@ import { affordableBudget } from '../order/budget.ts';
 import { writeError } from '../order/outcome.ts';
 import { latestHead, wrongAnswer } from '../read/read.ts';
 import { liveTable, orderChange, ownTokens, type TableSession } from '../session.ts';
-import { checkHasFormat2 } from './formats.ts';
 import { checkApproved } from './owners.ts';
 
 export type ConversionOptions = Pick<TransitionOptions, 'onProgress'>;
@@ -35,7 +34,6 @@ export async function convertTable(
   let isInDoubt = false;
   try {
     const status = await session.node.status({ signal: session.signal });
-    checkHasFormat2(status);
     const head = await latestHead(session, table);
     checkConvertible(session, head);
     const { run, queue, timeMs } = await liveTable(session, table);

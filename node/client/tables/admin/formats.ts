@@ -1,37 +1,22 @@
 /** Checks the format that is requested for a table. */
 import { utf8 } from '../../../../protocol/bytes.ts';
 import { separatorBytesMax } from '../../../../protocol/table/trie/path.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
-import type { Status } from '../../http/http.ts';
 
-/** How a new table stores its rows. Format 2 needs protocol version 6. */
+/** How a new table stores its rows. */
 export type TableFormatOptions = {
-  /** Default: 2, or 1 if the network's rules have no format 2. In format 1, a row proof shows other rows. */
+  /** Default: 2. In format 1, a row proof shows other rows. */
   readonly tableFormat?: 1 | 2 | undefined;
   /** Rows whose keys are equal up to this text of 1 to 8 bytes are stored together, in key order. */
   readonly separator?: string | null | undefined;
 };
 
-/** @throws TableError TABLE_FORMAT_UNSUPPORTED */
-export function checkHasFormat2({ rules }: Pick<Status, 'rules'>): void {
-  if (!featuresOf(rules).trieTables)
-    throw new TableError(
-      'TABLE_FORMAT_UNSUPPORTED',
-      `table format 2 needs rules 6, but the network runs rules ${rules}`,
-    );
-}
-
-/**
- * @param hasFormat2 - Whether the network's rules have format 2.
- * @throws TableError TABLE_MALFORMED, TABLE_NEEDS_FORMAT_2
- */
+/** @throws TableError TABLE_MALFORMED, TABLE_NEEDS_FORMAT_2 */
 export function chosenFormat(
   options: TableFormatOptions,
-  { hasTransact, hasFormat2 }: Readonly<Record<'hasTransact' | 'hasFormat2', boolean>>,
+  { hasTransact }: { readonly hasTransact: boolean },
 ): { readonly tableFormat: 1 | 2; readonly separator: string | null } {
-  const { separator = null } = options;
-  const { tableFormat = hasFormat2 || hasTransact || separator !== null ? 2 : 1 } = options;
+  const { tableFormat = 2, separator = null } = options;
   const isText = typeof separator === 'string' && separator.isWellFormed();
   const fits = isText && separator !== '' && utf8(separator).length <= separatorBytesMax;
   refuseFlaws([

@@ -13,7 +13,6 @@ import {
   tableStore,
 } from '../../../../protocol/ledger/tables/store.ts';
 import { ownerCountMax } from '../../../../protocol/table/encoding/change.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import { poll } from '../../../base/async.ts';
 import { refuseFlaws, TableError } from '../../../verifier/tables/error.ts';
 import { checkRecipient } from '../../accounts/identifiers.ts';
@@ -21,7 +20,7 @@ import { provedAfter } from '../read/later-state.ts';
 import { wrongAnswer } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 
-/** Who controls a table. These settings need protocol version 5. */
+/** Who controls a table. */
 export type OwnerSettings = {
   /** The complete list of owners, up to 16. Default: the creator. */
   readonly owners?: readonly Uint8Array[] | undefined;
@@ -47,18 +46,12 @@ export function sortedAccounts(accounts: readonly Uint8Array[]): readonly Uint8A
   return [...new Set(accounts.map(hex))].sort().map((key) => unhex(key)!);
 }
 
-/** @throws TableError TABLE_MALFORMED, TABLE_SEALED or TRANSACTION_UNSUPPORTED */
+/** @throws TableError TABLE_MALFORMED or TABLE_SEALED */
 export async function chosenControl(
   { node, signal, account }: TableSession,
   settings: OwnerSettings,
   before: Control,
 ): Promise<Control> {
-  const { rules } = await node.status({ signal });
-  if (!featuresOf(rules).sharedTables)
-    throw new TableError(
-      'TRANSACTION_UNSUPPORTED',
-      `owners and sealing need protocol version 5, but the network runs version ${rules}`,
-    );
   if (before.threshold === null) throw new TableError('TABLE_SEALED', 'the table is sealed');
   const { seal = false, bulk, threshold = settings.owners ? 1 : before.threshold } = settings;
   const owners = sortedAccounts(settings.owners ?? before.owners);

@@ -117,7 +117,7 @@ function afterOrderWithId(
   { code, workCost, isRepeated }: OrderEnded,
 ): WriteAttempt | null {
   if (isOutcomeOfId(code) || attempt.number + 1 >= idAttemptCountMax) return null;
-  // From rules 7, an order that expires has paid for its fuel.
+  // An order that expires has paid for its fuel.
   const budget = attempt.budget && attempt.budget - workCost;
   if (!isRepeated) return resend({ ...attempt, budget }, code);
   return advance({ ...attempt, repeatedCount: attempt.repeatedCount + 1 });

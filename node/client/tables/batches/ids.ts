@@ -27,7 +27,7 @@ import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { quoted, TableError } from '../../../verifier/tables/error.ts';
 import { awaitChainTime } from '../../http/catch-up.ts';
 import { declaredFuel } from '../calls/size.ts';
-import { isUnsent, lacksLargeOrders } from '../legacy/long-batch.ts';
+import { isUnsent } from '../legacy/long-batch.ts';
 import { findOrder, followOrder } from '../order/follow.ts';
 import { failureCodeOf, namesBatch } from '../read/outcomes.ts';
 import { provedHead } from '../read/read.ts';
@@ -39,7 +39,6 @@ import {
   orderOutcome,
   type SentOrder,
   sendBatchOrder,
-  takesLargeOrders,
 } from './order.ts';
 
 const idBytesMax = 200;
@@ -137,9 +136,8 @@ async function checkFitsFormat(session: TableSession, request: IdRequest): Promi
   const { table, id, batch, firstSentMs = Infinity } = request;
   if (fitsOrder(batch, false)) return;
   const beganMs = Date.now();
-  const hasLarge = await takesLargeOrders(session, table);
   const fitsLarge = fitsOrder(batch, true);
-  if (hasLarge && fitsLarge && (await provedHead(session, table)).format === 2) return;
+  if (fitsLarge && (await provedHead(session, table)).format === 2) return;
   // A ticket shows that an earlier call has sent this batch, whatever the node says now.
   const hasTicket = request.ticketMs !== undefined;
   const first = {
@@ -149,11 +147,10 @@ async function checkFitsFormat(session: TableSession, request: IdRequest): Promi
     earliestMs: Math.min(firstSentMs, beganMs - idWindowMs) - startMarginMs,
     latestMs: beganMs,
   };
-  const isProvedUnsent = (): Promise<boolean> =>
-    hasLarge ? isUnsent(session, request, first) : lacksLargeOrders(session, beganMs);
-  if (!hasTicket && (!fitsLarge || (await isProvedUnsent()))) request.fate.ruleOutOtherCalls();
+  if (!hasTicket && (!fitsLarge || (await isUnsent(session, request, first))))
+    request.fate.ruleOutOtherCalls();
   const smallLimits = { messages: orderMessageCountMax, bytes: orderBytesMax };
-  throw tooLongForId(hasLarge && !fitsLarge ? largeOrderLimits : smallLimits);
+  throw tooLongForId(fitsLarge ? smallLimits : largeOrderLimits);
 }
 
 /**
@@ -243,8 +240,6 @@ async function sendAttempt(
     return request.keep(ticket);
   };
   const sent = await sendBatchOrder(session, { ...request, sharedTag: tag, keep }, attempt);
-  if (sent !== null) return sent;
-  throw attempt.number === 0
-    ? new TableError('TRANSACTION_UNSUPPORTED', 'an id needs protocol version 5')
-    : new TableError('TABLE_ANSWER_WRONG', 'the node denies that the network has orders');
+  assert(sent !== null, 'a batch with an id fits into an order');
+  return sent;
 }

@@ -1,6 +1,5 @@
 /** Sends a batch as an order, with the terms that its entry point needs. */
 
-import { hex } from '../../../../protocol/bytes.ts';
 import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
 import {
   notSmallCode,
@@ -17,7 +16,7 @@ import { nullIfFailed } from '../../http/error.ts';
 import { transactionTerms } from '../calls/network.ts';
 import type { PackOptions } from '../calls/queue.ts';
 import { assumedFuel, declaredFuel, isLight } from '../calls/size.ts';
-import { checkAccepted, entryFor, hasLargeOrders } from '../entry.ts';
+import { checkAccepted, entryFor } from '../entry.ts';
 import { keepsOrderSmall } from '../legacy/paged-writes.ts';
 import { UnfitOrder } from '../order/basis.ts';
 import { adviseOfExpiry, orderBudget } from '../order/budget.ts';
@@ -95,24 +94,14 @@ export function orderOutcome({
   };
 }
 
-/** Asks the node only if no earlier answer shows that the network has large orders. */
-export async function takesLargeOrders(session: TableSession, table: Uint8Array): Promise<boolean> {
-  const { node, signal, orderBases } = session;
-  return (
-    hasLargeOrders(session, orderBases.get(hex(table))?.status) ||
-    hasLargeOrders(session, await node.status({ signal }))
-  );
-}
-
-/** Returns null, and sends nothing, if the batch is too large or the network has no orders. */
+/** Returns null, and sends nothing, if the batch is too large. */
 export async function sendBatchOrder(
   session: TableSession,
   request: BatchOrder,
   attempt: WriteAttempt,
 ): Promise<SentOrder | null> {
-  const { table, batch, sharedTag, fate } = request;
+  const { batch, sharedTag, fate } = request;
   if (!fitsOrder(batch, orderSizeOf(attempt.fuelMax).size === 'large')) return null;
-  if (!fitsOrder(batch, false) && !(await takesLargeOrders(session, table))) return null;
   const isPlainBatch = sharedTag === undefined && attempt.caller === 'direct';
   let mayBeLarge = false;
   let latestMs = 0;
@@ -125,8 +114,7 @@ export async function sendBatchOrder(
     // With a fresh head, an outdated `expected` is rejected before anything is paid.
     needsFreshHead: request.expected !== undefined,
     termsFor: (basis) => {
-      mayBeLarge =
-        hasLargeOrders(session, basis.status) && !keepsOrderSmall(basis.head, isPlainBatch);
+      mayBeLarge = !keepsOrderSmall(basis.head, isPlainBatch);
       return termsOf(session, request, attempt, basis, mayBeLarge);
     },
     keep: async (ticket) => {
@@ -163,9 +151,7 @@ async function termsOf(
 ): Promise<OrderTerms> {
   const { batch, pack, rounds = roundCountMax, expected = null } = request;
   if (!fitsOrder(batch, mayBeLarge))
-    throw hasLargeOrders(session, basis.status)
-      ? new UnfitOrder(notSmallCode, 'the batch does not fit into an order')
-      : wrongAnswer('a state without large orders, after one with them');
+    throw new UnfitOrder(notSmallCode, 'the batch does not fit into an order');
   checkAccepted(session, basis.head, request);
   const entry = await entryFor(session, basis.head, { batch, entry: request.entry });
   const isLarge = mayBeLarge && orderSizeOf(fuelMax).size === 'large';
@@ -173,7 +159,7 @@ async function termsOf(
   const { fuel = isLarge ? messageFuelMax : orderFuelMax } = request;
   const limits =
     entry === 'transact'
-      ? transactionTerms(basis, batch.count, request.fuel, pack)
+      ? transactionTerms(batch.count, request.fuel, pack)
       : { fuel, ...(isLarge && { fuelMax: fuelMax! }) };
   const size = { lines: batch.bytes, ...limits };
   const budget = orderBudget(session, basis, size, { budget: given, orderCount: pack?.orderCount });

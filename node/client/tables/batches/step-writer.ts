@@ -6,12 +6,7 @@
  * A message that fits into no order goes as a bulk batch.
  */
 import { hex } from '../../../../protocol/bytes.ts';
-import {
-  notSmallCode,
-  orderBytesMax,
-  orderFuelMax,
-  orderMessageCountMax,
-} from '../../../../protocol/table/encoding/orders.ts';
+import { notSmallCode, orderFuelMax } from '../../../../protocol/table/encoding/orders.ts';
 import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes, textAt } from '../../../../protocol/table/row.ts';
 import { semaphore, sharedSignal } from '../../../base/async.ts';
@@ -26,8 +21,7 @@ import {
   type WriterPack,
 } from '../calls/packer.ts';
 import { WriteQueue, type WriterDeps } from '../calls/queue.ts';
-import { CountSearch, declaredFuel, rememberedCount } from '../calls/size.ts';
-import { hasLargeOrders } from '../entry.ts';
+import { declaredFuel, rememberedCount } from '../calls/size.ts';
 import { checkCall } from '../options.ts';
 import { checkDeadline } from '../order/deadline.ts';
 import { tableWideCodes, tooLargeCodes } from '../order/retry.ts';
@@ -49,9 +43,8 @@ export type WriterOptions = Pick<
   'program' | 'entry' | 'fuel' | 'timeoutMs' | 'signal'
 >;
 
-/** Whether the network has large orders, and the table's number of pages, as far as is known. */
+/** The table's number of pages, as far as is known. */
 export type StepWriterDeps = WriterDeps & {
-  readonly isLarge: () => boolean;
   readonly pages: () => number;
 };
 
@@ -77,7 +70,6 @@ export function writerDeps(
     ...calls,
     send: entry === 'transact' ? calls.send : send,
     deadline: { timeoutMs, signal: signal && sharedSignal(signal) },
-    isLarge: () => hasLargeOrders(session, basis()?.status),
     pages: () => basis()?.head.pages ?? 0,
   };
 }
@@ -122,33 +114,21 @@ function ownRefusals(
 
 class StepPacker extends CallPacker {
   declare protected readonly deps: StepWriterDeps;
-  /** For a network that has only small orders. */
-  readonly #smallCounts = new CountSearch();
   readonly #failures = failureRate();
   readonly #fanOuts: number[] = [];
 
-  /** The highest among recent orders. Before the first small order, it is that of a transfer. */
+  /** The highest among recent orders. */
   get #fanOut(): number {
-    if (this.#fanOuts.length > 0) return Math.max(...this.#fanOuts);
-    return this.deps.isLarge() ? assumedFanOut : 2;
-  }
-
-  override get queuedCountMax(): number {
-    return this.deps.isLarge() ? super.queuedCountMax : 4_096;
+    return this.#fanOuts.length > 0 ? Math.max(...this.#fanOuts) : assumedFanOut;
   }
 
   override limits(): PackLimits {
-    const { isLarge, pages } = this.deps;
-    const { proven, target, bytes } = isLarge()
-      ? super.limits()
-      : {
-          proven: this.#smallCounts.proven(1),
-          target: this.#smallCounts.target,
-          bytes: orderBytesMax,
-        };
+    const { proven, target, bytes } = super.limits();
     const largeMax =
-      pages() > pagedMessageCountMax ? pagedMessageCountMax : largeOrderLimits.messages / 2;
-    const fitting = Math.floor((isLarge() ? largeMax : orderMessageCountMax) / this.#fanOut);
+      this.deps.pages() > pagedMessageCountMax
+        ? pagedMessageCountMax
+        : largeOrderLimits.messages / 2;
+    const fitting = Math.floor(largeMax / this.#fanOut);
     const countMax = Math.min(Math.max(1, fitting), this.#failures.countMax());
     return { proven: Math.min(proven, countMax), target: Math.min(target, countMax), bytes };
   }
@@ -161,10 +141,9 @@ class StepPacker extends CallPacker {
       fuelMax: undefined,
       usedFuel: length * fuel,
     };
-    if (!this.deps.isLarge()) return { ...small, isLean: false };
     if (pack.fuelMin === undefined && isLikelySmall(byteCount, length, fuel, this.#fanOut))
       return small;
-    return { ...small, fuelMax: declaredFuel(length, fuel), isLean: false };
+    return { ...small, fuelMax: declaredFuel(length, fuel) };
   }
 
   #fuel({ fuelMin = 0 }: StepPack): number {
@@ -173,7 +152,7 @@ class StepPacker extends CallPacker {
 
   override succeeded({ messages: { length }, usedFuel }: FueledPack, allCount: number): void {
     if (this.#fanOuts.push(allCount / length) > rememberedCount) this.#fanOuts.shift();
-    (this.deps.isLarge() ? this.counts : this.#smallCounts).succeeded(length);
+    this.counts.succeeded(length);
     this.estimate.measured(length, usedFuel);
     this.#failures.ended(length, false);
   }
@@ -184,19 +163,17 @@ class StepPacker extends CallPacker {
     const { length: count } = messages;
     if (error.detail.entry === 'transact') return super.failed(pack, error);
     if (count === 1 || tableWideCodes.test(error.code)) return null;
-    const isLarge = this.deps.isLarge();
     const fuel = this.#fuel(pack);
     // A step that loops and a lack of fuel look alike: both use up what the order has declared.
     const hasUsedAll = 2 * usedFuel >= (fuelMax ?? orderFuelMax);
-    const lacksFuel = isLarge && error.code === notSmallCode && hasUsedAll;
+    const lacksFuel = error.code === notSmallCode && hasUsedAll;
     const stepPacks = (parts: readonly WriterPack['messages'][], least?: number): StepPack[] =>
       parts.map((part) => ({ messages: part, fuelMin: least }));
     if (tooLargeCodes.includes(error.code) && !lacksFuel) {
-      if (isLarge && fuelMax === undefined) return stepPacks([messages], fuel);
-      (isLarge ? this.counts : this.#smallCounts).exceeded(count);
+      if (fuelMax === undefined) return stepPacks([messages], fuel);
+      this.counts.exceeded(count);
       return 'requeue';
     }
-    if (!isLarge) return stepPacks(inParts(messages, Math.ceil(count / 2)));
     this.#failures.ended(count, !lacksFuel);
     if (lacksFuel) this.estimate.assumed = Math.max(this.estimate.assumed, boostFactor * fuel);
     const countMax = Math.min(count, this.#failures.countMax());

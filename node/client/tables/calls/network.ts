@@ -1,14 +1,11 @@
 /** Opens a writer of transactions for a table on a network, and makes each of its packs an order. */
 
-import { hex } from '../../../../protocol/bytes.ts';
 import { roundCountMax } from '../../../../protocol/table/encoding/rounds.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import { transactionFuel } from '../../../base/defaults.ts';
 import type { TableBatch } from '../../../verifier/tables/batch.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { checkAccepted, checkFitsOneOrder, entryFor } from '../entry.ts';
 import { withSources } from '../local/sources.ts';
-import { waitsForDownSeat } from '../order/basis.ts';
 import { adviseOfExpiry, orderBudget } from '../order/budget.ts';
 import { explainTimeout } from '../order/deadline.ts';
 import { followOrder, isOrderQueued } from '../order/follow.ts';
@@ -20,7 +17,7 @@ import type { BatchTicket, TableWriter } from '../write-types.ts';
 import type { AppliedPack } from './message.ts';
 import { CallPacker } from './packer.ts';
 import { type PackOptions, WriteQueue, type WriterDeps } from './queue.ts';
-import { fuelForTransactions, leanFuel } from './size.ts';
+import { fuelForTransactions } from './size.ts';
 
 /** For a writer that sends a single call, which an interrupted command may have sent already. */
 export type CallTicket = {
@@ -61,7 +58,6 @@ export function callDeps(
     },
     isProgramPinned: options.program !== undefined,
     signal: session.signal,
-    isSeatDown: () => waitsForDownSeat(session.orderBases.get(hex(table))?.status),
     isQueued: (tag) => isOrderQueued(session, table, tag),
     outcomesOf: (applied) => outcomesOf(session, table, applied),
     withSources: (applied) => withSources(session, table, applied),
@@ -82,7 +78,7 @@ async function sendCalls(
     checkAccepted(session, head, { program });
     checkFitsOneOrder(batch);
     await entryFor(session, head, { batch, entry: 'transact' });
-    const size = { lines: batch.bytes, ...transactionTerms(basis, batch.count, fuel, options) };
+    const size = { lines: batch.bytes, ...transactionTerms(batch.count, fuel, options) };
     const budget = orderBudget(session, basis, size, options);
     return { ...size, budget, program: head.program!, rounds: roundCountMax, expected: null };
   };
@@ -104,17 +100,16 @@ async function sendCalls(
   return { kind: 'applied', value: { ...value, ...(await fetchOutcomes(session, table, proved)) } };
 }
 
-/** The fields of an order of transactions. Rules without hints would refuse them, and they change no result. */
+/** The fields of an order of transactions. */
 export function transactionTerms(
-  { status }: OrderBasis,
   count: number,
   fuel: bigint = transactionFuel,
-  { isLean, fuelMax, hints }: Partial<PackOptions> = {},
+  { fuelMax, hints }: Partial<PackOptions> = {},
 ): Pick<OrderTerms, 'entry' | 'fuel' | 'fuelMax' | 'hints'> {
   return {
     entry: 'transact',
     fuel,
-    fuelMax: isLean ? leanFuel(fuel) : fuelForTransactions(count, fuel, fuelMax),
-    ...(hints?.length && featuresOf(status.rules).orderHints ? { hints } : {}),
+    fuelMax: fuelForTransactions(count, fuel, fuelMax),
+    ...(hints?.length ? { hints } : {}),
   };
 }

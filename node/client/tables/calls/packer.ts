@@ -3,7 +3,7 @@ import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import type { TableError } from '../../../verifier/tables/error.ts';
 import { isWorthResending, tableWideCodes, tooLargeCodes } from '../order/retry.ts';
 import type { QueuedMessage } from './message.ts';
-import { CountSearch, declaredFuel, FuelEstimate, isLight } from './size.ts';
+import { CountSearch, declaredFuel, FuelEstimate } from './size.ts';
 
 /** Receipts show the fuel, so a much larger order than any before is likely to fit too. */
 const trustFactor = 8;
@@ -15,13 +15,10 @@ export type WriterPack = {
 /** `usedFuel` is an estimate, until a receipt shows it. That needs a network with a price. */
 export type FueledPack = WriterPack & {
   fuelMax: bigint | undefined;
-  isLean: boolean;
   usedFuel: number;
 };
 export type PackerDeps = {
   readonly isProgramPinned?: boolean;
-  /** Whether a validator is down, and the rules let a group wait for it. */
-  readonly isSeatDown?: () => boolean;
 };
 /** A pack of more than `proven` messages is a trial. */
 export type PackLimits = Readonly<Record<'proven' | 'target' | 'bytes', number>>;
@@ -32,8 +29,6 @@ export class CallPacker {
   protected readonly deps: PackerDeps;
   protected readonly counts = new CountSearch();
   protected readonly estimate = new FuelEstimate();
-  /** False once an order has failed because it declared less fuel than usual. */
-  #mayBeLean = true;
 
   constructor(deps: PackerDeps) {
     this.deps = deps;
@@ -50,13 +45,10 @@ export class CallPacker {
     return { proven, target, bytes: largeOrderLimits.bytes };
   }
 
-  withFuel(pack: WriterPack, byteCount: number): FueledPack {
+  withFuel(pack: WriterPack, _byteCount: number): FueledPack {
     const { length } = pack.messages;
     const { fuel } = this.estimate;
-    // Declared fuel lengthens the deadline that a group with a stopped validator has to wait out.
-    const isWorthIt = isLight(byteCount, length, fuel) && this.deps.isSeatDown?.() === true;
-    const isLean = this.#mayBeLean && isWorthIt;
-    return { ...pack, fuelMax: declaredFuel(length, fuel), isLean, usedFuel: length * fuel };
+    return { ...pack, fuelMax: declaredFuel(length, fuel), usedFuel: length * fuel };
   }
 
   succeeded({ messages, usedFuel }: FueledPack, _allMessageCount: number): void {
@@ -65,18 +57,13 @@ export class CallPacker {
   }
 
   /** Needs the receipt of the failure. A caller gets an error only from an order of its own, or one of the whole table. */
-  failed({ messages, isLean, resendCount = 0 }: FueledPack, { code }: TableError): Recovery {
+  failed({ messages, resendCount = 0 }: FueledPack, { code }: TableError): Recovery {
     const { isProgramPinned = false } = this.deps;
     const count = messages.length;
     if (isWorthResending({ code, resendCount, isProgramPinned }, true))
       return [{ messages, resendCount: resendCount + 1 }];
-    const isTooLarge = tooLargeCodes.includes(code);
-    if (isTooLarge && isLean) {
-      this.#mayBeLean = false;
-      return [{ messages, resendCount }];
-    }
     if (count === 1 || tableWideCodes.test(code)) return null;
-    if (!isTooLarge)
+    if (!tooLargeCodes.includes(code))
       return [{ messages: messages.slice(0, count / 2) }, { messages: messages.slice(count / 2) }];
     this.counts.exceeded(count);
     return 'requeue';

@@ -30,14 +30,14 @@ import { AbandonedOrders, ByteWindow, backlogWindow, lineWindow } from './pace.t
 import type { CallPacker, FueledPack, PackerDeps, WriterPack } from './packer.ts';
 
 export const writerOrderCountMax = 128;
-/** For orders that are not full. While a validator is down, a message that misses a group may lose a whole deadline. */
-const partialCountMax = { usual: 4, seatDown: 12 };
+/** For orders that are not full. */
+const partialCountMax = 4;
 /** The places in the table's queue from which no further pack is begun. A writer can get 768 (Z120). */
 const placeCountMax = 720;
 /** A shorter order does not count in the line's window, which saves the requests that tell when it leaves. */
 const unpacedBytesMax = 1_024;
 
-export type PackOptions = Pick<FueledPack, 'fuelMax' | 'isLean'> &
+export type PackOptions = Pick<FueledPack, 'fuelMax'> &
   OrderHooks & {
     readonly hints: Uint8Array;
     /** How many such orders share the account's tokens. */
@@ -154,9 +154,7 @@ export class WriteQueue implements TableWriter {
     const { proven, target, bytes } = this.#packer.limits();
     // Two orders fit into the line's window.
     const bytesMax = Math.min(bytes, Math.floor(this.#line.size / 2));
-    // A group that draws a stopped validator misses its deadline anyway, so it should be full.
-    const isSeatDown = this.#deps.isSeatDown?.() === true;
-    const keepsUp = isSeatDown || this.#backlog.hasRoom(largeOrderLimits.bytes);
+    const keepsUp = this.#backlog.hasRoom(largeOrderLimits.bytes);
     const hasPlace = running.all < writerOrderCountMax && running.places < placeCountMax;
     if (!hasPlace || !keepsUp || !this.#line.hasRoom(bytesMax)) return false;
     const resend = this.#resends.shift();
@@ -166,7 +164,7 @@ export class WriteQueue implements TableWriter {
     }
     const { messages, isLong } = this.#take(running.trial === 0 ? target : proven, bytesMax);
     const isPartial = messages.length < target && !isLong;
-    const mayBePartial = running.partial < partialCountMax[isSeatDown ? 'seatDown' : 'usual'];
+    const mayBePartial = running.partial < partialCountMax;
     if (messages.length === 0 || (isPartial && !mayBePartial)) {
       this.#putBack(messages);
       return false;
@@ -249,7 +247,7 @@ export class WriteQueue implements TableWriter {
 
   /** Stops waiting for the order once all of its callers have. */
   async #sendOrder(pack: FueledPack, bytes: Uint8Array): Promise<WriteResult<AppliedPack>> {
-    const { messages, fuelMax, isLean } = pack;
+    const { messages, fuelMax } = pack;
     const stop = messages.every(({ hasDeadline }) => hasDeadline) ? new AbortController() : null;
     let sent: { readonly tag: string; readonly ms: number } | null = null;
     const leaveOrder = (): void => {
@@ -269,7 +267,6 @@ export class WriteQueue implements TableWriter {
     this.#running.places += places;
     const result = await this.#deps.send(bytes, messages.length, {
       fuelMax,
-      isLean,
       hints,
       orderCount: Math.min(writerOrderCountMax, Math.ceil(placeCountMax / places)),
       signal: stop?.signal,

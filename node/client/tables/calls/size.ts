@@ -41,11 +41,6 @@ export function fuelForTransactions(count: number, fuel: bigint, learned?: bigin
   return learned === undefined ? ample : minBigInt(ample, learned + forMessages(greedyCount));
 }
 
-/** The `fuelMax` of light transactions, with room for one that uses up its `fuel`. */
-export function leanFuel(fuel: bigint): bigint {
-  return minBigInt(orderFuelMax / BigInt(headroom) + fuel, largeOrderLimits.fuel);
-}
-
 /** Whether messages that use `fuel` each need no more bytes and fuel than a small order has. */
 export function isLight(byteCount: number, count: number, fuel: number): boolean {
   return byteCount <= orderBytesMax && headroom * count * fuel <= orderFuelMax;

@@ -1,28 +1,12 @@
-/** Proves that no call has sent a long batch with an id, which format 1 and rules 5 do not allow. */
+/** Proves that no call has sent a long batch with an id, which format 1 does not allow. */
 
 import { tableKeys, tableStore } from '../../../../protocol/ledger/tables/store.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
-import { wait } from '../../../base/async.ts';
 import type { BatchOrder } from '../batches/order.ts';
 import { followOrder } from '../order/follow.ts';
 import { provedAfter } from '../read/later-state.ts';
 import { namesBatch } from '../read/outcomes.ts';
-import { nullIfUnavailable } from '../read/read.ts';
 import type { TableSession } from '../session.ts';
 import type { BatchTicket } from '../write-types.ts';
-
-/** How often, and after how many milliseconds, a proof of the rules is requested until one is recent. */
-const rulesRetries = { count: 80, ms: 250 };
-
-/** A node can hide a switch to later rules, so the rules are proved after the call's start. */
-export async function lacksLargeOrders(session: TableSession, beganMs: number): Promise<boolean> {
-  for (let tries = 0; tries < rulesRetries.count; tries++) {
-    const state = await provedAfter(session, beganMs, []).catch(nullIfUnavailable);
-    if (state !== 'open') return state !== null && !featuresOf(state.rules).largeOrders;
-    await wait(rulesRetries.ms, session.signal);
-  }
-  return false;
-}
 
 /**
  * The table may have had format 2 before it was deleted and created again, and a node can serve a head from

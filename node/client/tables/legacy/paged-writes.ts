@@ -6,7 +6,6 @@ import type { TableHead } from '../../../../protocol/ledger/tables/store.ts';
 import { pageLimits } from '../../../../protocol/table/encoding/page.ts';
 import { listEntryCost } from '../../../../protocol/table/encoding/rounds.ts';
 import { byteFuel } from '../../../../protocol/table/limits.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
 
 /** With this many pages, most messages of a group of orders rewrite a page of their own. */
@@ -48,9 +47,9 @@ export function pagedWork(
 export function suggestConversion(
   { advise }: Pick<TableSession, 'advise'>,
   table: Uint8Array,
-  { head, status }: Pick<OrderBasis, 'head' | 'status'>,
+  { head }: Pick<OrderBasis, 'head'>,
 ): void {
-  const isConvertible = featuresOf(status.rules).trieTables && controlOf(head).threshold !== null;
+  const isConvertible = controlOf(head).threshold !== null;
   if (isConvertible && head.pages >= largeTablePageCount)
     advise?.(
       `small writes to this large table would be faster and cheaper in format 2; its owners can run \`anwansi table convert ${hex(table)}\``,

@@ -92,12 +92,7 @@ async function withTriedProgram(
     throw new TableError('TABLE_MALFORMED', 'tryProgram must be the bytes of a built program');
   if (isEdit)
     throw new TableError('TABLE_MALFORMED', 'an edit bypasses the program, so it cannot try one');
-  checkInstallable(
-    session,
-    tryProgram,
-    await session.node.status({ signal: session.signal }),
-    head,
-  );
+  checkInstallable(tryProgram, head);
   const program = blobCid(tryProgram);
   const programs: TableSession['programs'] = recent(1);
   programs.set(hex(program), Promise.resolve(knownProgram(tryProgram)));

@@ -5,10 +5,8 @@ import { machinePrice } from '../../../../protocol/ledger/contract-calls.ts';
 import { planOf } from '../../../../protocol/ledger/jobs/draw.ts';
 import { turnLossExponent } from '../../../../protocol/ledger/tasks/task.ts';
 import { rateFuel } from '../../../../protocol/table/encoding/orders.ts';
-import { featuresOf } from '../../../../protocol/versions.ts';
 import { abortable } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
-import type { Status } from '../../http/http.ts';
 import { listFuelOf, suggestConversion } from '../legacy/paged-writes.ts';
 import { type AuditedOrder, latestHead } from '../read/read.ts';
 import { type OrderBasis, ownTokens, type TableSession } from '../session.ts';
@@ -16,7 +14,7 @@ import { type OrderBasis, ownTokens, type TableSession } from '../session.ts';
 /** For how many milliseconds a basis is reused: after the last receipt, and after it was read. */
 const reuseMs = { idle: 2_000, all: 60_000 };
 
-/** The messages cannot go as an order, on this network or to this table. */
+/** The messages cannot go to this table as an order. */
 export class UnfitOrder extends TableError {}
 
 /**
@@ -43,21 +41,11 @@ async function readBasis(session: TableSession, table: Uint8Array): Promise<Orde
   const { node, signal, genesis } = session;
   const status = await node.status({ signal });
   session.warnOfSpace?.(status);
-  if (!featuresOf(status.rules).orders)
-    throw new UnfitOrder('TRANSACTION_UNSUPPORTED', 'orders need protocol version 5');
   const [head, tokens] = await Promise.all([latestHead(session, table), ownTokens(session)]);
   const lossExponent = turnLossExponent(head, Math.max(status.final.height, head.createdHeight));
   const job = { lossExponent, adversary: head.adversary, tier: 'ledger', subtasks: 1 } as const;
   const rate = machinePrice({ genesis }) * BigInt(planOf(job, status.seats, 0).perLane);
   return { head, status, tokens, rate, readMs: Date.now(), usedMs: Date.now() };
-}
-
-/** Whether a group may have to wait for a validator that is down. With certificates, none does. */
-export function waitsForDownSeat(
-  status: Pick<Status, 'rules' | 'heard' | 'seats'> | undefined,
-): boolean {
-  if (status === undefined || featuresOf(status.rules).certificateLanes) return false;
-  return status.heard.length < status.seats;
 }
 
 function recentBasis({ orderBases }: TableSession, table: Uint8Array): OrderBasis | null {

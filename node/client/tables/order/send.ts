@@ -19,6 +19,7 @@ import { wait } from '../../../base/async.ts';
 import { TableError } from '../../../verifier/tables/error.ts';
 import { outcomeText, type TransactionOutcome, transactOn } from '../../accounts/transaction.ts';
 import { isRefusal, nullIfCode } from '../../http/error.ts';
+import { OutdatedRulesError } from '../../http/live-rules.ts';
 import { failureCodeOf, failureOf } from '../read/outcomes.ts';
 import { type AuditedOrder, nullIfUnavailable } from '../read/read.ts';
 import type { OrderBasis, TableSession } from '../session.ts';
@@ -82,7 +83,8 @@ export async function sendOrder(
 
 /** Null unless the node or one of our own checks has refused the order. */
 function refusalCodeOf(error: unknown): string | null {
-  return error instanceof TableError || isRefusal(error) ? (error as TableError).code : null;
+  if (error instanceof TableError || error instanceof OutdatedRulesError) return error.code;
+  return isRefusal(error) ? (error as TableError).code : null;
 }
 
 /** An order can exist despite a refusal: the node may lie, or another call has sent it under the shared tag. */

@@ -34,7 +34,6 @@ import {
 } from '../../../../protocol/receipt/table/history-proof.ts';
 import { tableProofCodec } from '../../../../protocol/receipt/table/proof.ts';
 import { readDecision } from '../../../../protocol/receipt/table/signed-decision.ts';
-import { featuresOf, versionAt } from '../../../../protocol/versions.ts';
 import { type CopyComparison, notCompared } from '../../../verifier/evidence.ts';
 import { otherBuildAdvice } from '../../../verifier/other-build.ts';
 import { type CommonReport, conclude } from '../../../verifier/report.ts';
@@ -119,7 +118,7 @@ export async function auditTable(
     throw new TableError('TABLE_UNKNOWN', 'the node has no such table');
   const head = claimedHead(headProof, table);
   if (head === null) throw wrongAnswer('a proof that is not about this table');
-  const summary = await latestEras(session, table, headProof, saved?.eras);
+  const summary = await latestEras(session, table, saved?.eras);
   const start = { head, since, eras: summary?.eras ?? null };
   const known = new GatheredRecords();
   const missing = await gatherRecords(session, table, start, known, saved?.records);
@@ -249,13 +248,11 @@ function hasEra(summary: TableHistory['eras'], version: number): boolean {
 
 /** Fetched after the head, so that the eras reach its version. A node cannot replace saved eras with older ones. */
 async function latestEras(
-  { node, signal, genesis }: TableSession,
+  { node, signal }: TableSession,
   table: Uint8Array,
-  headProof: Uint8Array,
   saved: Uint8Array | undefined,
 ): Promise<ClaimedEras | undefined> {
-  const { sharedTables } = featuresOf(versionAt(claimedEntry(headProof)!.final, genesis));
-  const fresh = sharedTables ? await node.stateProof(erasKey(table), { signal }) : undefined;
+  const fresh = await node.stateProof(erasKey(table), { signal });
   const found = [fresh, saved].flatMap((proof) => {
     const value = proof && claimedEntry(proof)?.value;
     const eras = value && tryDecode(tableErasCodec, value);

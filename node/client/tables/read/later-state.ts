@@ -11,8 +11,6 @@ import type { ReadSession } from '../session.ts';
 type LaterState = {
   readonly cursor: StateCursor;
   readonly proofs: readonly Uint8Array[];
-  /** The rules of the latest block among the proofs. */
-  readonly rules: number;
 };
 
 /**
@@ -35,7 +33,6 @@ async function provedInOrder(
   const entries: ProvedEntry[] = [];
   const proofs: Uint8Array[] = [];
   let reached = { epoch: 0, height: 0 };
-  let rules = 0;
   for (const key of [stateKeys.epoch(), ...keys]) {
     const bytes = await node.stateProof(key, { signal });
     const { proved, proof, code } = auditStateProof(bytes, trust, { suite, nowMs: Date.now() });
@@ -47,9 +44,8 @@ async function provedInOrder(
       return 'open';
     if (proof!.final.epoch < reached.epoch || proved.height < reached.height) return 'open';
     reached = proof!.final;
-    rules = proof!.version;
     entries.push(proved);
     proofs.push(bytes);
   }
-  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1), rules };
+  return { cursor: new StateCursor(mapUpdate(emptyMap, entries)), proofs: proofs.slice(1) };
 }

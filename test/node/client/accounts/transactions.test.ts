@@ -129,7 +129,7 @@ function scripted(answers: readonly string[]): { readonly node: Client; readonly
   const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 1, version: defaultRules });
   const node = {
     ...noProofs,
-    status: async () => ({ final: { timeMs: 1 }, rules: 1, transactionPrice: '1' }),
+    status: async () => ({ final: { timeMs: 1 }, rules: defaultRules, transactionPrice: '1' }),
     genesis: async () => dev,
     account: async () => ({ tokens: '1', seats: [] }),
     submitTransaction: () => answer('submit'),

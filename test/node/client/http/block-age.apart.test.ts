@@ -53,8 +53,6 @@ test.each([
   [90_000, 'synced', undefined, false],
   [29_000, 'synced', 30_000, true],
   [31_000, 'synced', 30_000, false],
-  [86_400_000, 'slow-chain', undefined, true],
-  [86_400_000, 'slow-chain', 30_000, false],
 ] as const)(
   'a first block of %i ms, %s, with the limit %s, is fresh: %s',
   (ms, kind, limit, is) => {

@@ -1,5 +1,6 @@
 // Goal: a node reports chain time that catches up, and clients wait for it without ever hanging.
 // Method: feed the meter with blocks on a virtual clock, and give the client scripted statuses.
+
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
@@ -15,6 +16,7 @@ import type { SignedTransaction } from '../../../../protocol/account/transaction
 import { hex } from '../../../../protocol/bytes.ts';
 import { networkId } from '../../../../protocol/ledger/genesis.ts';
 import { devGenesis, devSeatSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { busy } from '../../../support/ledger/steps.ts';
 import { devWorld } from '../../../support/ledger/world.ts';
 import { type NodeSetup, viewNode } from '../../../support/nodes/view-node.ts';
@@ -134,8 +136,8 @@ describe('a client', () => {
   });
 });
 
-describe.concurrent('under rules 5, where catching up takes many blocks', () => {
-  const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: 5 });
+describe.concurrent('while chain time catches up', () => {
+  const dev = devGenesis({ seats: 4, nonce: new Uint8Array(32), timeMs: 0, version: defaultRules });
   const genesis = { ...dev, seats: dev.seats.toReversed() };
   const note = expect.stringContaining('waiting to submit: chain time is 60 min behind');
 
@@ -143,7 +145,7 @@ describe.concurrent('under rules 5, where catching up takes many blocks', () => 
   function lateNode() {
     const notes: string[] = [];
     const sent: SignedTransaction[] = [];
-    const current = { ...statusWith(null), network: hex(networkId(genesis)), rules: 5 };
+    const current = { ...statusWith(null), network: hex(networkId(genesis)), rules: defaultRules };
     const at = (timeMs: number): Status => ({ ...current, final: { ...current.final, timeMs } });
     const late = { ...at(hourMs), catchUp: { behindMs: hourMs, remainingMs: 5_000 } };
     const node = {

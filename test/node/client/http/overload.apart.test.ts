@@ -1,6 +1,7 @@
 // Goal: a client tolerates an overloaded node, a slow node and its own process being suspended, but
 // eventually gives up.
 // Method: scripted responses in virtual time.
+
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { awakeTimer } from '../../../../node/base/async.ts';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
@@ -16,6 +17,7 @@ import { renewalCountMax, submitRenewing } from '../../../../node/client/jobs/fo
 import type { Gateway } from '../../../../node/client/jobs/gateway.ts';
 import type { PreparedJob } from '../../../../node/client/jobs/prepare.ts';
 import { devAccount, devGenesis } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import {
   codeOf,
   digest,
@@ -31,7 +33,7 @@ afterEach(() => void vi.useRealTimers());
 const hash = new Uint8Array(32);
 const ground = { network: hash, program: new Uint8Array(36), to: 9 };
 const signed = signPrimes({ ...ground, items: 1, anchor: { height: 0, hash, timeMs: 0 } });
-const genesisOf = (version: number) => devGenesis({ seats: 4, nonce: hash, timeMs: 1, version });
+const genesis = devGenesis({ seats: 4, nonce: hash, timeMs: 1, version: defaultRules });
 const clientOf = (fetch: Fetch) => createClient({ url: 'http://localhost', fetch });
 const overloaded = (code: string) =>
   Response.json(
@@ -90,7 +92,9 @@ test.each([
   const nonces = new Set<bigint>();
   const late = new ApiError({ ...problem, code: 'JOB_NOT_INCLUDED_IN_TIME', status: 422 }, '');
   const gateway = {
-    ...{ genesis: genesisOf(2), rules: 2, network: hash, seats: 4 },
+    genesis,
+    network: hash,
+    seats: 4,
     anchor: async () => ({ height: 0, hash, timeMs: 0, leastFee: 0n }),
     provedFate: async () => ({ isUsed: false }),
     submit: async ({ job }: typeof signed) => {
@@ -145,10 +149,12 @@ test.each([
       ...noProofs,
       status: async () => {
         height += growth;
-        return { final: { timeMs: 1, height }, rules: 1, transactionPrice: '1' };
+        return { final: { timeMs: 1, height }, rules: defaultRules, transactionPrice: '1' };
       },
       account: async () => ({ tokens: '1', seats: [], entryPrice: '1' }),
-      ...{ genesis: async () => genesisOf(2), submitTransaction: fate, transaction: fate },
+      genesis: async () => genesis,
+      submitTransaction: fate,
+      transaction: fate,
     } as unknown as Client;
     const actions = [{ kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n }] as const;
     const outcome = transact({ node, actions });
@@ -158,18 +164,13 @@ test.each([
 );
 
 test.each([
-  [undefined, 1, 2, 100],
-  [0, 1, 2, 100],
-  [2_000, 1, 2, 2_000],
-  [2_000, 8, 2, 500],
-  [2_000, 1_000, 2, 100],
-  [1e9, 1, 2, 5_000],
-  [2_000, 1, 1, 100],
-])(
-  'with a backlog of %s ms, %i items under rules %i declare %i ms per item',
-  (backlogMs, items, version, ms) => {
-    const job = { ...signed.job, input: { kind: 'generated', items }, subtasks: items } as const;
-    const network = { rules: version, seats: 4 };
-    expect(underLoad(job, { backlogMs }, network)).toEqual({ ...job, slowItemMs: ms });
-  },
-);
+  [undefined, 1, 100],
+  [0, 1, 100],
+  [2_000, 1, 2_000],
+  [2_000, 8, 500],
+  [2_000, 1_000, 100],
+  [1e9, 1, 5_000],
+])('with a backlog of %s ms, %i items declare %i ms per item', (backlogMs, items, ms) => {
+  const job = { ...signed.job, input: { kind: 'generated', items }, subtasks: items } as const;
+  expect(underLoad(job, { backlogMs }, { seats: 4 })).toEqual({ ...job, slowItemMs: ms });
+});

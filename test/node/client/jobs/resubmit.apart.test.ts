@@ -101,7 +101,6 @@ function model(fate: Fate, withdrawn: boolean) {
     };
   };
   const gateway: Gateway = {
-    rules: genesis.version,
     genesis,
     network,
     seats: genesis.seats.length,

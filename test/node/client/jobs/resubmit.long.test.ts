@@ -1,6 +1,5 @@
-// Goal: after an outage, a job that its node could not broadcast is resubmitted once and settles.
-// Method: four real nodes whose chain time is five minutes behind, with the submitter's node
-// disconnected. They have rules 5, because later rules catch up before a job can be signed.
+// Goal: a job that its node could not broadcast is resubmitted once and settles.
+// Method: four real nodes, with the submitter's node disconnected until the job's deadline has passed.
 import { afterAll, describe, expect, test } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
@@ -12,21 +11,17 @@ import { folderFiles } from '../../../../node/program/files.ts';
 import { jobView } from '../../../../node/validator/api/job-view.ts';
 import { blobDirectoryOf } from '../../../../node/validator/runtime/resources.ts';
 import { hex } from '../../../../protocol/bytes.ts';
+import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { createMachines } from '../../../support/nodes/in-process.ts';
 import { until } from '../../../support/until.ts';
 
 const keys = nativeKeys(devAccountSeed(0));
 
-describe('after an outage of five minutes', async () => {
+describe('with a disconnected node', async () => {
   let cut = false;
   const linked = (a: string, b: string): boolean => !cut || (a !== 'seat 0' && b !== 'seat 0');
-  const genesisMs = Date.now() - 300_000;
-  const machines = await createMachines(4, {
-    genesisMs,
-    faults: { linked },
-    changes: { version: 5 },
-  });
+  const machines = await createMachines(4, { faults: { linked } });
   afterAll(() => machines.remove());
 
   test('a job that its node could not broadcast settles under a new id', async () => {
@@ -38,7 +33,7 @@ describe('after an outage of five minutes', async () => {
       ...{ program, parameters: '{"from":0,"to":1000}', input: null, subtasks: null },
       ...{ lossExponent: 9, adversary: 'max' as const, fee: 1n },
     };
-    const signal = AbortSignal.timeout(100_000);
+    const signal = AbortSignal.timeout(160_000);
     const { executor, root } = machines;
     // The sandbox can only read the blob directory.
     const files = folderFiles(blobDirectoryOf(machines.directoryOf(0)));
@@ -61,7 +56,11 @@ describe('after an outage of five minutes', async () => {
     following.catch(() => undefined);
     const { includeByMs } = prepared.signed.job;
     const timeOf = (of: typeof node): number => of.state().final.header.timeMs;
-    await until('the others are past its time', () => timeOf(other) > includeByMs, 60_000);
+    await until(
+      'the others are past its time',
+      () => timeOf(other) > includeByMs,
+      60_000 + jobLifeMsMax,
+    );
     expect(renewals, 'it may still be ordered, as far as its node knows').toEqual([]);
     expect((await jobView(node, prepared.id))?.state).toBe('pending');
     cut = false;
@@ -75,5 +74,5 @@ describe('after an outage of five minutes', async () => {
       includedHeight: null,
       reason: { code: 'NOT_INCLUDED' },
     });
-  }, 120_000);
+  }, 180_000);
 });

@@ -8,7 +8,7 @@ import {
 import { suggestConversion } from '../../../../node/client/tables/legacy/paged-writes.ts';
 import type { OrderBasis } from '../../../../node/client/tables/session.ts';
 
-const current = { hasTransact: false, hasFormat2: true };
+const current = { hasTransact: false };
 
 test.each<[TableFormatOptions, number, string | null]>([
   [{}, 2, null],
@@ -18,13 +18,6 @@ test.each<[TableFormatOptions, number, string | null]>([
   [{ tableFormat: 2, separator: 'éééé' }, 2, 'éééé'],
 ])('%j gives format %i', (options, tableFormat, separator) => {
   expect(chosenFormat(options, current)).toEqual({ tableFormat, separator });
-});
-
-test('under rules without format 2, only a table that needs it asks for it', () => {
-  const old = { ...current, hasFormat2: false };
-  expect(chosenFormat({}, old).tableFormat).toBe(1);
-  expect(chosenFormat({ separator: '/' }, old).tableFormat).toBe(2);
-  expect(chosenFormat({}, { ...old, hasTransact: true }).tableFormat).toBe(2);
 });
 
 test.each<[object, string]>([
@@ -40,16 +33,15 @@ test.each<[object, string]>([
 });
 
 test.each([
-  [6, { pages: 64 }, 1],
-  [6, { pages: 64, control: { threshold: 2 } }, 1],
-  [6, { pages: 63 }, 0],
-  [6, { pages: 0 }, 0],
-  [6, { pages: 64, control: { threshold: null } }, 0],
-  [5, { pages: 64 }, 0],
-])('under rules %i, a table of %j gets %i suggestions', (rules, head, count) => {
+  [{ pages: 64 }, 1],
+  [{ pages: 64, control: { threshold: 2 } }, 1],
+  [{ pages: 63 }, 0],
+  [{ pages: 0 }, 0],
+  [{ pages: 64, control: { threshold: null } }, 0],
+])('a table of %j gets %i suggestions', (head, count) => {
   const table = new Uint8Array(32);
   const given: string[] = [];
-  const basis = { head, status: { rules } } as OrderBasis;
+  const basis = { head } as OrderBasis;
   suggestConversion({ advise: (text) => given.push(text) }, table, basis);
   expect(given).toHaveLength(count);
 });

@@ -24,7 +24,7 @@ afterEach(() => void vi.useRealTimers());
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 function modelTable(bytesPerMs = Infinity) {
-  const network = { isLarge: true, isSeatDown: false, runBytesPerMs: Infinity };
+  const network = { runBytesPerMs: Infinity };
   const applied: string[] = [];
   const orders: { atMs: number; bytes: number; waitMs: number; spare: number | null }[] = [];
   const seen = { failures: 0, places: 0, placesMax: 0 };
@@ -42,7 +42,6 @@ function modelTable(bytesPerMs = Infinity) {
       throw new TableError(code, code, { receipt, ...place });
     };
     expect(bytes.length).toBeLessThanOrEqual(fuelMax ? largeOrderLimits.bytes : 2_048);
-    expect(network.isLarge || fuelMax === undefined).toBe(true);
     const atMs = Date.now() - startMs;
     lineFreeMs = Math.max(lineFreeMs, atMs) + bytes.length / bytesPerMs;
     const spare = fuelMax === undefined ? null : Number(fuelMax) / sum('fuel');
@@ -68,9 +67,7 @@ function modelTable(bytesPerMs = Infinity) {
     return { receipt, refusals: [], messages: sum('fanOut') } as unknown as AppliedBatch;
   };
   const writer = stepWriter({
-    isLarge: () => network.isLarge,
     pages: () => 0,
-    isSeatDown: () => network.isSeatDown,
     apply,
     outcomesOf: async () => ({ refusals: null }),
     withSources: async (applied) => applied,
@@ -107,24 +104,11 @@ test('fills the queue within four round trips, and declares about twice the fuel
   );
 });
 
-test('leaves most of the queue of a slow table empty, unless a validator is down', async () => {
-  const placesWith = async (isSeatDown: boolean) => {
-    const { network, sendAll, seen } = modelTable();
-    Object.assign(network, { isSeatDown, runBytesPerMs: 30 });
-    await sendAll(many(20_000));
-    return seen.placesMax;
-  };
-  expect(await placesWith(false)).toBeLessThan(240);
-  expect(await placesWith(true)).toBeGreaterThan(700);
-});
-
-test('notices the switch of the rules', async () => {
-  const { network, sendAll, orders } = modelTable();
-  network.isLarge = false;
-  await sendAll(many(200));
-  network.isLarge = true;
-  await sendAll(many(3_000));
-  expect(orders.filter(isFull).length).toBeGreaterThan(2);
+test('leaves most of the queue of a slow table empty', async () => {
+  const { network, sendAll, seen } = modelTable();
+  network.runBytesPerMs = 30;
+  await sendAll(many(20_000));
+  expect(seen.placesMax).toBeLessThan(240);
 });
 
 test('keeps the backlog of a line of 256 kbit/s short, and still uses the line', async () => {

@@ -19,7 +19,6 @@ const done = (key: string) => ({ key, message: ['done', key] });
 function modelTable(parts: Partial<TableModel> = {}, countMax = Infinity, open = callWriter) {
   const seen = { failures: 0 };
   const writer = open({
-    isLarge: () => true,
     pages: () => 0,
     apply: async (bytes, count, { fuelMax, onFuel }) => {
       if (count > countMax) {
@@ -149,29 +148,6 @@ test('endless failures get a tenth of the time for their source lines, and a pau
   for (let count = 0; count < 10; count++) await pace(search);
   expect(searchedMs).toBe(5_000);
 });
-
-test.each([
-  [true, true, [true, false]],
-  [true, false, [true]],
-  [false, true, [false]],
-])(
-  'a lean order gets one more try (seat down: %s, proved: %s)',
-  async (isDown, isProved, tries) => {
-    const seen: unknown[] = [];
-    const { writer } = modelTable({
-      isSeatDown: () => isDown,
-      apply: async (_bytes, _count, { isLean }) => {
-        seen.push(isLean);
-        const detail = { entry: 'transact', ...(isProved && { receipt }) } as const;
-        throw new TableError('TABLE_NOT_SMALL', 'too much fuel', detail);
-      },
-    });
-    await expect(writer.send(done('a'))).rejects.toMatchObject({ code: 'TABLE_NOT_SMALL' });
-    expect(seen).toEqual(tries);
-    await writer.send(done('b')).catch(() => {});
-    expect(seen.slice(tries.length)).toEqual([tries.at(-1)]);
-  },
-);
 
 /** Orders stay in the queue until `run` is called, even if their callers have left. */
 function stalledTable(parts: Partial<TableModel> = {}) {

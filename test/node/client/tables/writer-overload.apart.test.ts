@@ -12,10 +12,10 @@ import { callWriter } from '../../../support/tables/model-writer.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-type TablePlan = { perSecond: number; delayMs?: number; isSeatDown?: boolean; bytes?: number };
+type TablePlan = { perSecond: number; delayMs?: number; bytes?: number };
 type QueuedOrder = { readonly keys: readonly string[]; readonly end: () => void };
 
-function modelTable({ perSecond, delayMs = 300, isSeatDown = false, bytes = 120 }: TablePlan) {
+function modelTable({ perSecond, delayMs = 300, bytes = 120 }: TablePlan) {
   const table = { stalledUntilMs: 0 };
   const noise = chance(perSecond, 'groups');
   const queued = new Map<string, QueuedOrder>();
@@ -35,9 +35,7 @@ function modelTable({ perSecond, delayMs = 300, isSeatDown = false, bytes = 120 
     }
   };
   const writer = callWriter({
-    isLarge: () => true,
     pages: () => 0,
-    isSeatDown: () => isSeatDown,
     isQueued: async (tag) => queued.has(tag),
     apply: async (lines, count, { onProgress, onOrdered, onFuel, signal }) => {
       const keys = linesOfBytes(lines).map((line): string => JSON.parse(line)[0]);
@@ -84,7 +82,7 @@ test.each<TablePlan>([
   { perSecond: 60 },
   { perSecond: 10 },
   { perSecond: 60, bytes: 1_600 },
-  { perSecond: 60, isSeatDown: true, delayMs: 2_000 },
+  { perSecond: 60, delayMs: 2_000 },
 ])('four times the load of %j leaves nearly all applied calls answered', async (plan) => {
   const { applied, ends, offer } = modelTable(plan);
   await offer(plan.perSecond, 90_000, 30_000);

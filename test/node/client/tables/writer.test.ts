@@ -1,11 +1,17 @@
 // Goal: every message of a writer takes effect at most once, and its caller learns what became of it.
-// Method: seeded callers against a model of a table, which has the limits of an order.
+// Method: seeded callers against a model of a table, which has the limits of small and large orders.
 
 import { expect, test } from 'vitest';
 import { immediate } from '../../../../node/base/async.ts';
 import type { AppliedBatch } from '../../../../node/client/tables/batches/result.ts';
-import { writerOrderCountMax } from '../../../../node/client/tables/calls/queue.ts';
+import {
+  type PackOptions,
+  writerOrderCountMax,
+} from '../../../../node/client/tables/calls/queue.ts';
 import { TableError } from '../../../../node/verifier/tables/error.ts';
+import { orderSizeOf } from '../../../../protocol/table/encoding/change.ts';
+import { orderLimitsOf } from '../../../../protocol/table/encoding/orders.ts';
+import { largeOrderLimits } from '../../../../protocol/table/limits.ts';
 import { linesOfBytes } from '../../../../protocol/table/row.ts';
 import { chance } from '../../../simulation/random.ts';
 import { stepWriter } from '../../../support/tables/model-writer.ts';
@@ -16,7 +22,7 @@ const receipt = new Uint8Array(1);
 function modelTable(answer = immediate) {
   const applied: string[] = [];
   const seen = { orders: 0, failures: 0, running: 0, runningMax: 0 };
-  const apply = async (bytes: Uint8Array, count: number) => {
+  const apply = async (bytes: Uint8Array, count: number, { fuelMax }: PackOptions) => {
     const lines = linesOfBytes(bytes).map((line) => JSON.parse(line) as [string, Asked]);
     const sum = (field: 'fanOut' | 'fuel', usual: number) =>
       lines.reduce((all, [, one]) => all + (one[field] ?? usual), 0);
@@ -29,8 +35,11 @@ function modelTable(answer = immediate) {
     seen.runningMax = Math.max(seen.runningMax, ++seen.running);
     await answer();
     seen.running--;
-    if (count > 1 && bytes.length > 2_048) throw new Error('the order is too long');
-    if (count > 1 && (sum('fanOut', 2) > 32 || sum('fuel', 1) > 100)) fail('TABLE_NOT_SMALL');
+    const limits = orderLimitsOf(orderSizeOf(fuelMax));
+    if (count > 1 && bytes.length > (fuelMax ? largeOrderLimits.bytes : 2_048))
+      throw new Error('the order is too long');
+    if (count > 1 && (sum('fanOut', 2) > limits.messages || sum('fuel', 1) > 1_000))
+      fail('TABLE_NOT_SMALL');
     if (has('throwing')) fail('TABLE_STEP_THREW');
     if (has('forbidden')) fail('TABLE_NOT_WRITER');
     applied.push(...lines.filter(([, { is }]) => is !== 'refused').map(([key]) => key));
@@ -42,7 +51,6 @@ function modelTable(answer = immediate) {
   };
   const { signal } = new AbortController();
   const writer = stepWriter({
-    isLarge: () => false,
     pages: () => 1,
     apply,
     outcomesOf: async () => ({ refusals: null }),
@@ -69,7 +77,7 @@ test.each([1, 2, 3])('seed %i: a bad message affects only its own caller', async
     { is: 'throwing' },
     { fanOut: 40 },
     { fanOut: 9 },
-    { fuel: 70 },
+    { fuel: 700 },
     { pad: 'é'.repeat(600) },
     { pad: 'x'.repeat(3_000) },
     { fuel: NaN },
@@ -87,10 +95,9 @@ test.each([1, 2, 3])('seed %i: a bad message affects only its own caller', async
 });
 
 test.each([
-  [{}, 16],
-  [{ fanOut: 3 }, 10],
-  [{ fanOut: 1 }, 32],
-  [{ fuel: 60 }, 1],
+  [{ fuel: 60 }, 16],
+  [{ fuel: 100 }, 10],
+  [{ fuel: 600 }, 1],
 ])('learns how many messages %j fit', async (message, count) => {
   const { sendAll, seen } = modelTable();
   for (let turn = 0; turn < 8; turn++) await sendAll(new Array(1_000).fill(message));
@@ -111,7 +118,7 @@ test.each([
 test('sends at once when idle, fills orders while busy, holds a producer back, and closes', async () => {
   const gate = Promise.withResolvers<void>();
   const { writer, applied, seen } = modelTable(() => gate.promise.then(immediate));
-  const send = (at: number) => void writer.send({ key: `k${at}`, message: {} });
+  const send = (at: number) => void writer.send({ key: `k${at}`, message: { fuel: 60 } });
   send(0);
   await Promise.resolve();
   expect(seen.orders).toBe(1);
@@ -122,7 +129,7 @@ test('sends at once when idle, fills orders while busy, holds a producer back, a
   await immediate();
   // No size has been proved yet: one trial, and four orders that are not full.
   expect(seen.running).toBe(5);
-  expect(sent).toBeLessThan(4_097 + 20);
+  expect(sent).toBeLessThan(16_385 + 128 + 20);
   gate.resolve();
   await producing;
   await writer.close();
@@ -135,35 +142,20 @@ test('sends at once when idle, fills orders while busy, holds a producer back, a
   });
 });
 
-test.each([
-  [{ fuel: 60 }, 12, 2],
-  [{ fuel: 60 }, 30, 2],
-  [{ fuel: 60 }, 5_000, 9],
-  [{ fuel: 15 }, 5_000, 8],
-  [{ fanOut: 9 }, 5_000, 1],
-])(
-  '%j, sent %i times at once, makes at most %i orders fail',
-  async (message, count, failureCount) => {
-    const { sendAll, applied, seen } = modelTable();
-    await sendAll(new Array(count).fill(message));
-    expect(applied).toHaveLength(count);
-    expect(seen.failures).toBeLessThanOrEqual(failureCount);
-  },
-);
-
 test('returns to full orders once the messages are cheap again', async () => {
   const { sendAll, seen } = modelTable();
-  await sendAll(new Array(12).fill({ fuel: 60 }));
-  await sendAll(new Array(2_000).fill({}));
-  const before = seen.orders;
-  await sendAll(new Array(1_600).fill({}));
-  expect(seen.orders - before).toBe(100);
+  await sendAll(new Array(12).fill({ fuel: 600 }));
+  await sendAll(new Array(2_000).fill({ fuel: 60 }));
+  // Now and then, the writer tries a larger order, which fails.
+  const before = seen.orders - seen.failures;
+  await sendAll(new Array(1_600).fill({ fuel: 60 }));
+  expect(seen.orders - seen.failures - before).toBe(100);
 });
 
 test('an abandoned message says whether it was in an order, and is never sent afterward', async () => {
   const gate = Promise.withResolvers<void>();
   const { writer, applied } = modelTable(() => gate.promise);
-  const stops = Array.from({ length: 40 }, () => new AbortController());
+  const stops = Array.from({ length: 200 }, () => new AbortController());
   const outcomes = stops.map(({ signal }, at) =>
     writer.send({ key: `k${at}`, message: at === 1 ? { is: 'throwing' } : {} }, { signal }).then(
       () => 'applied',
@@ -171,11 +163,11 @@ test('an abandoned message says whether it was in an order, and is never sent af
     ),
   );
   await immediate();
-  for (const at of [0, 39]) stops[at]!.abort(new Error('late'));
-  expect(await Promise.all([outcomes[0], outcomes[39]])).toEqual([true, false]);
+  for (const at of [0, 199]) stops[at]!.abort(new Error('late'));
+  expect(await Promise.all([outcomes[0], outcomes[199]])).toEqual([true, false]);
   gate.resolve();
   await writer.close();
   expect(await outcomes[2]).toBe('applied');
-  expect(applied).toHaveLength(37);
-  expect(applied.filter((key) => ['k0', 'k1', 'k39'].includes(key))).toEqual([]);
+  expect(applied).toHaveLength(197);
+  expect(applied.filter((key) => ['k0', 'k1', 'k199'].includes(key))).toEqual([]);
 });

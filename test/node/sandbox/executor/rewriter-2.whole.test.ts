@@ -166,17 +166,14 @@ test('the audit of a rewriter 1 job does not run a program that needs rewriter 2
   expect([(await folded(1)).kind, (await folded(2)).kind]).toEqual(['not-run', 'rendered']);
 });
 
-test('a client requests rewriter 2 only if needed, and reports a network that lacks it', () => {
+test('a client requests rewriter 2 only if needed', () => {
   const [small, deep] = [admittedProgram(nested(256)), admittedProgram(nested(257))];
-  expect([3, 4].map((rules) => rewriterFields(small, rules))).toEqual([{}, {}]);
-  expect(rewriterFields(deep, 4)).toEqual({
+  expect(rewriterFields(small)).toEqual({});
+  expect(rewriterFields(deep)).toEqual({
     version: 2,
     rewriter: 2,
     programBytes: deep.bytes.length,
   });
-  expect(() => rewriterFields(deep, 3)).toThrow(
-    /257 deep.*needs protocol version 4.*runs version 3/,
-  );
   expect(machineProgram(small)).toBe(small.bytes);
-  expect(() => machineProgram(deep)).toThrow(/not as a machine/);
+  expect(() => machineProgram(deep)).toThrow(/257 deep.*not as a machine/);
 });
