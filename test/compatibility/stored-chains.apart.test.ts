@@ -10,6 +10,7 @@ import { createClient } from '../../node/client/http/http.ts';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
 import { genesisCodec } from '../../protocol/ledger/genesis.ts';
 import { StateCursor } from '../../protocol/ledger/state.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { createMachines } from '../support/nodes/in-process.ts';
 import { type Answer, codeOf, dataOf, fixtures } from '../support/released/released.ts';
 import { fixtureFolder, useFixture } from '../support/released/stored-fixture.ts';
@@ -18,18 +19,20 @@ import { until } from '../support/until.ts';
 type Answers = Record<'offline' | 'online' | 'reruns' | 2 | 3, readonly Answer[]>;
 
 describe('release-0.1', () => {
-  const { ask, run, resume } = useFixture('release-0.1');
+  const { run, resume } = useFixture('release-0.1');
   const { jobs } = JSON.parse(readFileSync(join(fixtures, 'answers.json'), 'utf8'));
 
-  test('ended jobs stay as they are, and the open job finishes', async () => {
-    await resume();
-    const watched = await ask(`job watch ${jobs.open} --api {api}`);
-    expect(watched.documents.length, 'it was open').toBeGreaterThan(1);
-    expect(dataOf(watched)).toMatchObject({ id: jobs.open, state: 'settled' });
+  test('ended jobs stay as they are, and the switch refunds the open job', async () => {
+    const { api } = await resume();
+    const node = createClient({ url: api! });
+    expect((await node.status()).rules, 'it is ready only after the switch').toBe(defaultRules);
+    expect(await node.job(jobs.open)).toMatchObject({
+      state: 'voided',
+      reason: { code: 'JOB_RULES_CHANGED' },
+    });
     for (const state of ['settled', 'failed'])
       expect(await run(`job show ${jobs[state]} --api {api}`)).toMatchObject({ state });
     const result = (id: string) => run(`job result ${id} --api {api} --trust trust.json`);
-    expect(await result(jobs.open)).toMatchObject({ result: { text: '78498' } });
     expect(await result(jobs.settled)).toHaveProperty('result.text');
   });
 });

@@ -6,12 +6,14 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { createClient, devAccount, openTable } from '../../node/client/index.ts';
+import { createClient } from '../../node/client/http/http.ts';
+import { devAccount, openTable } from '../../node/client/index.ts';
 import type { TransitionSplit } from '../../node/client/split/shapes.ts';
 import { createLibp2pNetwork } from '../../node/validator/network/network.ts';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
 import { accept } from '../../protocol/errors.ts';
 import { parseTrust } from '../../protocol/receipt/trust/trust.ts';
+import { defaultRules } from '../../protocol/versions.ts';
 import { type Round, runRound } from '../fixtures/release-0.7/shop/back-end.ts';
 import definition from '../fixtures/release-0.7/shop/source/program.ts';
 import { type Answer, changed, codeOf, dataOf } from '../support/released/released.ts';
@@ -117,6 +119,8 @@ describe('the closed network of release-0.4', () => {
       addresses.push(address);
       apis.push(`http://127.0.0.1:${apiPort}`);
     }
+    const node = createClient({ url: apis[0]!, token: textOf('readers.token').trim() });
+    await until('it has switched', async () => (await node.status()).rules === defaultRules);
     const account = `--api ${apis[0]} --key-file closed/jobs.key --trust closed/trust.json`;
     const bank = (line: string, token: string) =>
       run(`table ${line} ${account} --token-file closed/${token}.token`);

@@ -1,8 +1,7 @@
 // Goal: the stored network of every release reaches rules 8 and goes on. It loses no earlier version or journal when
 // its chain time jumps, its receipts verify, and a new node applies all of its blocks.
-// Method: start the current code on the stored files, a year after they were made, with every validator ready. In the
-// twin, the nodes count that year toward the life of their data.
-import { globSync, writeFileSync } from 'node:fs';
+// Method: start the current code on the stored files, a year after they were made. In the twin, the nodes count that
+// year toward the life of their data.
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createClient } from '../../node/client/http/http.ts';
 import { freePort } from '../../node/validator/operator/dev-network.ts';
@@ -22,9 +21,8 @@ function useUpgraded(name: string, folder: string) {
   const online = `--api {api} --trust ${folder}/trust.json`;
   beforeAll(async () => {
     fixture.setClockAfter(folder, yearMs);
-    for (const node of globSync(fixture.path(folder, 'node-*')))
-      writeFileSync(`${node}/ready-rules`, '8\n');
-    Object.assign(network, await fixture.dev(folder));
+    // Only rules 7 wait for their operators.
+    Object.assign(network, await fixture.dev(folder, name === 'release-0.8' ? '--upgrade' : ''));
     await until('it has switched and jumped', async () => {
       const { rules, final } = await statusAt(network.api!);
       return rules === 8 && Date.now() - Date.parse(final.time) < 60_000;

@@ -2,7 +2,8 @@
 // validator from a liar, and mark only what is proved.
 // Method: four validators, of which one lies and one is stopped, apply a bulk batch. Their own lanes are the
 // oracle. A dishonest node is the real one with some of its answers replaced. This runs once with
-// certificates, and once under rules 6, whose tables have hidden lanes.
+// certificates, and once for the history of rules 6, whose tables had hidden lanes.
+
 import { writeFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -30,6 +31,7 @@ import { StateCursor } from '../../../protocol/ledger/state.ts';
 import { cidDigest, parseCid } from '../../../protocol/merkle/cid.ts';
 import { type LaneProof, laneProofCodec } from '../../../protocol/receipt/job/lane-proof.ts';
 import { devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { type Browser, chromiumPath, startChromium } from '../../fixtures/browser/chromium.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { buildDefinition } from '../../support/definition/model.ts';
@@ -87,7 +89,13 @@ async function startWithLiar(rules: number): Promise<void> {
   });
   const get = (_: unknown, name: keyof AnwansiNode) => lies[name] ?? real[name];
   ({ url } = await network.serve({ node: new Proxy<AnwansiNode>(real, { get }) }));
-  tables = await openTables({ node: createClient({ url }) });
+  const node = createClient({ url });
+  // The client would not write under rules 6, so it is told the default rules.
+  const status: typeof node.status = async (asking) => ({
+    ...(await node.status(asking)),
+    rules: defaultRules,
+  });
+  tables = await openTables({ node: { ...node, status } });
   address = await createBank('bank');
 }
 
@@ -155,7 +163,7 @@ describe('with certificates', () => {
   }));
 
   beforeAll(async () => {
-    await startWithLiar(7);
+    await startWithLiar(defaultRules);
     ({ address: stock } = await tables.create('stock', {
       program: await buildDefinition('stock.ts'),
     }));
@@ -264,6 +272,20 @@ describe('with certificates', () => {
     expect((await run('call stock ping --json')).document.data).not.toHaveProperty('split');
   });
 
+  test('`table apply -v` prints the split, and a bad proof does not hide a write', async () => {
+    lies = {};
+    writeFileSync(`${network.scratch}/one.jsonl`, '{"key":"a1","message":{"to":"a2","cents":1}}');
+    const apply = `apply bank ${network.scratch}/one.jsonl -v`;
+    expect((await run(apply)).err).toMatch(/group +all.*ran on one lane/s);
+    const { version } = await tables.status(address);
+    lies = inventedVoter;
+    expect(await run(apply)).toMatchObject({
+      exitCode: 0,
+      out: expect.stringContaining(`version ${version + 1}`),
+      err: expect.stringContaining('has not proved who computed'),
+    });
+  });
+
   inBrowser('the picture marks only a real certificate', async () => {
     const version = links.version(address, outvoting.number + 1);
     await open(version);
@@ -319,6 +341,7 @@ describe('with hidden lanes', () => {
     await startWithLiar(6);
     otherTable = await createBank('other');
     await stopOneAndApply();
+    await tables.apply(address, { messages: [{ key: 'a1', message: { to: 'a2', cents: 1 } }] });
   });
   afterAll(() => network.stop());
 
@@ -383,22 +406,13 @@ describe('with hidden lanes', () => {
     });
   });
 
-  test('the commands print the split with -v, and a bad proof does not hide a write', async () => {
+  test('the commands print the split with -v', async () => {
     lies = {};
     expect(JSON.parse((await run('log bank --number 1 --json -v')).out).data.split).toEqual(honest);
     expect((await run('log bank --number 1 --json')).out).not.toContain('split');
     expect((await run('log bank --at 2 -v')).err).toMatch(
       /root before.*signed by +outvoted +silent.* run +A, C.*root after/s,
     );
-    writeFileSync(`${network.scratch}/one.jsonl`, '{"key":"a1","message":{"to":"a2","cents":1}}');
-    const apply = `apply bank ${network.scratch}/one.jsonl -v`;
-    expect((await run(apply)).err).toMatch(/group +all.*ran on one lane/s);
-    lies = inventedSigner;
-    expect(await run(apply)).toMatchObject({
-      exitCode: 0,
-      out: expect.stringContaining('version 4'),
-      err: expect.stringContaining('has not proved who computed'),
-    });
   });
 
   inBrowser(

@@ -1,5 +1,4 @@
-// Goal: users can choose the adversary quorum for jobs and tables, and require it when they read. A network
-// with earlier rules refuses it clearly.
+// Goal: users can choose the adversary quorum for jobs and tables, and require it when they read.
 // Method: the library against four nodes in this process, of which one lies.
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { buildExample } from '../../../node/authoring/load-program.ts';
@@ -10,12 +9,11 @@ import { utf8 } from '../../../protocol/bytes.ts';
 import { checkpointOf, devPolicy } from '../../../protocol/receipt/trust/trust.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 
-const networks: TestNetwork[] = [];
-afterAll(() => Promise.all(networks.map((network) => network.stop())));
+let network: TestNetwork;
+afterAll(() => network?.stop());
 
-async function started(rules: number) {
-  const network = await startTestNetwork({ faulty: 1, fault: 'wrong-result', rules });
-  networks.push(network);
+async function started() {
+  network = await startTestNetwork({ faulty: 1, fault: 'wrong-result' });
   const { node } = localNode(network);
   const trust = checkpointOf(await node.genesis(), { ...devPolicy, adversary: 'quorum' });
   return { node, trust };
@@ -23,7 +21,7 @@ async function started(rules: number) {
 
 let on: Awaited<ReturnType<typeof started>>;
 beforeAll(async () => {
-  on = await started(6);
+  on = await started();
 });
 
 const adversary = 'quorum';
@@ -53,18 +51,4 @@ test('a table is written, proved and audited under a policy that requires quorum
   expect((await tables.audit('bank', { since: 1 })).report.verdict).toBe('verified');
   await (await openTables({ node })).create('usual', { rows });
   await expect(tables.get('usual', 'a')).rejects.toMatchObject({ code: 'AUDIT_POLICY' });
-});
-
-test('a network with rules 5 refuses both, and names the rules that are needed', async () => {
-  const earlier = await started(5);
-  const message = expect.stringContaining('needs rules 6, but the network runs rules 5');
-  await expect(run('wordcount', { ...earlier, input, adversary })).rejects.toMatchObject({
-    code: 'JOB_ADVERSARY_UNSUPPORTED',
-    message,
-  });
-  const tables = await openTables({ node: earlier.node });
-  await expect(tables.create('bank', { adversary })).rejects.toMatchObject({
-    code: 'TRANSACTION_UNSUPPORTED',
-    message,
-  });
 });

@@ -1,5 +1,5 @@
-// Goal: run, verify and show also work under rules 2. A job without checks says so, and its receipt is
-// not reported as verified.
+// Goal: a job without checks says so, and its receipt is not reported as verified. Spare seats widen a
+// lane, and an endless combine is reported wherever it occurs.
 // Method: run the commands as a user would, on one network of four real nodes.
 
 import { writeFileSync } from 'node:fs';
@@ -22,7 +22,7 @@ const place = newPlace();
 let shared: TestNetwork;
 
 beforeAll(async () => {
-  shared = await startTestNetwork({ rules: 2, parameters, nonce: sha256(utf8('rules 2')) });
+  shared = await startTestNetwork({ parameters, nonce: sha256(utf8('rules 2')) });
 });
 
 afterAll(async () => {
@@ -81,8 +81,8 @@ test.each([
 type SeatWord = { readonly wave: number; readonly verdict: string };
 
 test('an endless combine is reported promptly in a subtask, lane or final fold', async () => {
-  // The fold's limit would last for minutes, so it is the combine limit that stops the job.
-  const most = ['--fuel', '1M', '--fuel-combine', '1M', '--fuel-fold', '1.09T', '--unchecked'];
+  // The combine limit applies within a subtask, and the fold limit above it.
+  const most = ['--fuel', '1M', '--fuel-combine', '1M', '--fuel-fold', '4M', '--unchecked'];
   const ended = async (longest: number, ...more: string[]) => {
     const file = join(place.directory, `above-${longest}.wasm`);
     writeFileSync(file, endlessAbove(longest));
@@ -119,9 +119,9 @@ test('an endless combine is reported promptly in a subtask, lane or final fold',
   expect(inResult.document.data).toMatchObject({ state: 'settled', result: null });
   const [error] = inResult.document.errors;
   expect(error).toMatchObject({ code: 'RESULT_UNRENDERABLE' });
-  expect(error.message).toContain('a combine used up the limit of 1M units');
-  expect(error.hint).toContain('--fuel-combine (now 1M)');
-  expect(error.hint).not.toContain('--fuel-fold');
+  expect(error.message).toContain('used up the limit of 4M units');
+  expect(error.hint).toContain('--fuel-fold 64M');
+  expect(error.hint).not.toContain('--fuel-combine');
   // The same program returns a result if no sum is too long.
   expect(never.exitCode, never.err).toBe(0);
   expect(never.document.data).toMatchObject({ state: 'settled', result: { bytes: 4 } });

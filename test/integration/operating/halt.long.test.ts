@@ -13,8 +13,8 @@ import { inspect, startFleet } from '../../support/nodes/process-network.ts';
 
 const soon = <T>(read: () => T) => expect.poll(read, { timeout: 150_000, interval: 250 });
 
-test.each([5, 7])('a halted network of rules %i is resumed by its operators', async (rules) => {
-  const fleet = await startFleet(4, { rules, to: 10_000 });
+test('a halted network is resumed by its operators', async () => {
+  const fleet = await startFleet(4, { to: 10_000 });
   onTestFinished(fleet.remove, 60_000);
   const place = newPlace();
   const seats = [0, 1, 2, 3];

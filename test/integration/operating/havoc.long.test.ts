@@ -9,7 +9,7 @@ import { endsOf, wreakHavoc } from '../../support/nodes/random-kills.ts';
 const roundCount = Number(process.env.ROUNDS ?? rounds(100, 4));
 const seed = Number(process.env.SEED ?? 1);
 
-test.each(someOf([7, 6, 5, 4, 2, 1]))(
+test.each(someOf([8, 7]))(
   'survives repeatedly killing and restarting two of seven nodes under rules %i',
   async (rules) => {
     const fleet = await startFleet(7, { rules });

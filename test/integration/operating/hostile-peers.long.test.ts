@@ -170,7 +170,7 @@ test.each(['open', 'closed'])('hostile peers do no harm: %s network', async (kin
     expect.soft(exceeded[limit], limit).toBeGreaterThan(0);
 });
 
-test.each(someOf([7, 6]))('a hostile writer stops no votes: rules %i', async (rules) => {
+test.each(someOf([8, 7]))('a hostile writer stops no votes: rules %i', async (rules) => {
   const network = await startTargetNetwork(rules, null, 'pause');
   const { fleet, lines } = network;
   onTestFinished(async () => {
@@ -197,7 +197,7 @@ test.each(someOf([7, 6]))('a hostile writer stops no votes: rules %i', async (ru
       name.match(only),
     )) {
       const from = lines.length;
-      const ends = mayExpire && rules >= 7 ? [expected, 'expired'] : [expected];
+      const ends = mayExpire ? [expected, 'expired'] : [expected];
       expect.soft(await run(), name).toBeOneOf(ends);
       console.log(`${name}: ${pausesSince(from)}`);
     }

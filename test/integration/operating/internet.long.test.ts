@@ -1,7 +1,7 @@
 // Goal: on a wide-area network, no fault loses or repeats a write, makes a validator vote twice, or stops
 // the network for good. Validators of release 0.8.0 work in the same network.
 // Method: run four validator processes in network namespaces, with round trips of 80 to 150 ms. Cause one
-// fault after another under a workload, and check its history: under rules 6, and under rules 7 with and without
+// fault after another under a workload, and check its history: under rules 8, and under rules 7 with and without
 // validators of the last release. The logs stay in reports/internet/.
 // Needs: namespaces
 import { randomUUID } from 'node:crypto';
@@ -37,9 +37,9 @@ const reports = join(packageRoot, 'reports/internet');
 
 /** The networks that suffer the faults. A shallow clone lacks the release. */
 const workloadNetworks = [
+  { name: 'rules-8', rules: 8, commit: null },
   { name: 'rules-7', rules: 7, commit: null },
   { name: 'rules-7-mixed', rules: 7, commit: lastRelease },
-  { name: 'rules-6', rules: 6, commit: null },
 ].filter(({ commit }) => commit === null || hasCommit(commit));
 
 /** Two validators of a release and two of this checkout, so that every quorum needs both. */
@@ -183,7 +183,7 @@ describe.skipIf(lacksWideArea)('on a wide-area network', () => {
     },
   );
 
-  test.each(someOf([7, 6]))('large orders pass through a slow line: rules %i', async (rules) => {
+  test.each(someOf([8, 7]))('large orders pass through a slow line: rules %i', async (rules) => {
     const logs = join(reports, `orders-rules-${rules}`);
     const options = { checkouts: all.map(() => packageRoot), rules, logs };
     await withDeployment(options, async (deployment) => {

@@ -1,5 +1,6 @@
 // Goal: owners change limits, require admission and expel a validator from the command line, and see the votes.
 // Method: the real commands on one embedded network of four seats, over its API.
+
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,13 +10,19 @@ import { nativeKeys } from '../../../node/base/crypto.ts';
 import { commandsFor } from '../../../node/cli/commands.ts';
 import { hex } from '../../../protocol/bytes.ts';
 import { devGenesis, devSeatSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
-async function startOwners(version: number) {
+async function startOwners() {
   const directory = mkdtempSync(join(tmpdir(), 'anwansi-motions-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version });
+  const dev = devGenesis({
+    seats: 4,
+    nonce: randomBytes(32),
+    timeMs: Date.now(),
+    version: defaultRules,
+  });
   const accounts = dev.seats.map(({ publicKey }) => ({ key: publicKey, tokens: 10_000n }));
   const network = await startTestNetwork({
     kept: {
@@ -26,7 +33,7 @@ async function startOwners(version: number) {
   onTestFinished(() => network.stop());
   const node = network.nodes[3]!;
   const { url } = await network.serve({ node });
-  for (const seat of dev.seats.keys())
+  for (const seat of [...dev.seats.keys(), 8])
     writeFileSync(join(directory, `${seat}.key`), `${hex(devSeatSeed(seat))}\n`, { mode: 0o600 });
   const prints = async (line: string, text: RegExp) => {
     const words = `node ${line} --api ${url}`.split(' ');
@@ -36,8 +43,8 @@ async function startOwners(version: number) {
   return { prints, key: hex(dev.seats[3]!.publicKey) };
 }
 
-test('with rules 6, three of four owners expel an admitted key', async () => {
-  const { prints } = await startOwners(6);
+test('three of four owners expel an admitted key', async () => {
+  const { prints } = await startOwners();
   const key = hex(nativeKeys(devSeatSeed(9)).publicKey);
   for (const owner of [0, 1, 2])
     await prints(`require-admission --key-file ${owner}.key`, /admission/);
@@ -47,11 +54,10 @@ test('with rules 6, three of four owners expel an admitted key', async () => {
   await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));
   await prints(`expel ${key} --key-file 2.key`, /is expelled: it has lost its admissions/);
   await prints(`expel ${key} --key-file 3.key`, /SEAT_UNKNOWN/);
-  await prints('vote', /only from rules 7/);
 });
 
-test('with rules 7, three of four owners issue tokens, once', async () => {
-  const { prints, key } = await startOwners(7);
+test('three of four owners issue tokens, once', async () => {
+  const { prints, key } = await startOwners();
   const vote = (flags: string, text: RegExp, owner = 0) =>
     prints(`vote ${flags} --key-file ${owner}.key`, text);
   const issue = `--issue 1,000 --to ${key}`;
@@ -71,17 +77,17 @@ test('with rules 7, three of four owners issue tokens, once', async () => {
 });
 
 test('three of four owners require admission, and expel the fourth', async () => {
-  const { prints, key } = await startOwners(5);
+  const { prints, key } = await startOwners();
   await prints('expel 3 --key-file 0.key', /must run: anwansi node require-admission/);
   await prints('require-admission --key-file 0.key', /1 of the 3 votes/);
   await prints('require-admission --key-file 1.key --json', /"passed": ?false/);
   await prints('status', /2 of 3 for `anwansi node require-admission`/);
   await prints('require-admission --key-file 2.key', /new validators need admission/);
   await prints(`expel ${'ab'.repeat(32)} --key-file 0.key`, /SEAT_UNKNOWN.*safe to repeat/s);
-  // These rules have no vote on an admitted key, so each node has to refuse it.
+  // An account without a seat has no vote, so it can only have its own node refuse the key.
   const newcomer = hex(nativeKeys(devSeatSeed(9)).publicKey);
   await prints(`admit ${newcomer} --key-file 3.key`, /1 of/);
-  await prints(`expel ${newcomer} --key-file 0.key`, /no vote on it.*computer of each node/s);
+  await prints(`expel ${newcomer} --key-file 8.key`, /no vote on it.*computer of each node/s);
   await prints('expel 3 --key-file 0.key', /1 of the 3 votes/);
   await prints(`expel ${key.slice(0, 8)} --key-file 1.key`, /2 of the 3 votes/);
   await prints('status', new RegExp(`2 of 3 for .anwansi node expel ${key}`));

@@ -80,10 +80,8 @@ test('a job pays the quoted price, including its combines', async () => {
   expect([fuel.limits, fuel.escrow]).toEqual([quoted.job.limits, quoted.quotes[0].escrow]);
   const combines = BigInt(work.items - work.subtasks) * BigInt(fuel.limits.combine);
   expect([combines > 0n, BigInt(fuel.paidFuel) - BigInt(fuel.mapFuel)]).toEqual([true, combines]);
-  const old = await done(`quote ${queens} --seats 4 --rules 2`, here);
-  const [price, oldPrice] = [quoted, old].map(({ quotes }) => Number(quotes[0].price));
-  expect(Math.abs(price! / Number(fuel.paid) - 1)).toBeLessThan(0.25);
-  expect(oldPrice).toBeLessThan(price!);
+  const price = Number(quoted.quotes[0].price);
+  expect(Math.abs(price / Number(fuel.paid) - 1)).toBeLessThan(0.25);
   expect((await there(`job show ${job}`)).out).toMatch(/items and folds, and \d+ combines paid at/);
 });
 

@@ -1,6 +1,6 @@
 // Goal: a real node joins from a snapshot despite a lying peer and a kill during the download, and then
 // does everything that a validator does. Files, pruning and the restore of a validator work as documented.
-// Method: four processes with an old genesis, running jobs and table transitions. The newcomer first knows
+// Method: four processes with a short heartbeat, running jobs and table transitions. The newcomer first knows
 // only two peers of the test: one alters every piece, and one stalls before the last piece.
 import { randomBytes } from 'node:crypto';
 import { appendFile, readdir, writeFile } from 'node:fs/promises';
@@ -14,7 +14,6 @@ import { ignore } from '../../../protocol/errors.ts';
 import { networkId } from '../../../protocol/ledger/genesis.ts';
 import { devAccountSeed } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { snapshotRequestCodec } from '../../../protocol/snapshot/wire.ts';
-import { defaultRules } from '../../../protocol/versions.ts';
 import { packageRoot } from '../../support/cli/anwansi-process.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { type Fleet, inspect, startFleet } from '../../support/nodes/process-network.ts';
@@ -54,11 +53,11 @@ async function votes(machine: number): Promise<boolean> {
 }
 
 beforeAll(async () => {
-  // Under rules 5, an old genesis gives hundreds of blocks at once. Later rules would catch up in one.
-  fleet = await startFleet(4, { rules: 5, ageMs: 1_100_000, epochMs: 10_000, to: 10_000 });
-  await until(0, async () => Date.now() - (await status(0)).final.timeMs < 3_000);
-  for (const { paths } of fleet.machines) await writeFile(paths.ready, `${defaultRules}\n`);
-  await until(0, async () => (await status(0)).rules === defaultRules);
+  // A node skips to a snapshot only if it lacks hundreds of blocks.
+  const parameters = { heartbeatMs: 200 };
+  fleet = await startFleet(4, { parameters, epochMs: 10_000, to: 10_000 });
+  for (const height of [150, 300])
+    await until(0, async () => (await status(0)).final.height > height);
   oldJob = await settledJob(0);
   // Enough pages that every seat holds some.
   const rows = Array.from(

@@ -1,6 +1,6 @@
 // Goal: the Python client and the library reach the same results, whatever their node says, and no write is
 // applied twice, even if the other language repeats it.
-// Method: one table of scenarios runs each client against networks in this process, through a lying proxy.
+// Method: one table of scenarios runs each client against a network in this process, through a lying proxy.
 // Every scenario pays one cent to a row of its own, whose balance counts the writes.
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -23,7 +23,6 @@ import { stateKeys } from '../../../protocol/ledger/state.ts';
 import { orderKeys } from '../../../protocol/ledger/tables/order-store.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { checkpointOf, devPolicy, formatTrust } from '../../../protocol/receipt/trust/trust.ts';
-import { defaultRules } from '../../../protocol/versions.ts';
 import { startTestNetwork } from '../../support/nodes/test-network.ts';
 import { pythonDriver, pythonPath } from '../../support/python-client.ts';
 import { otherBank } from '../../support/tables/other-bank.ts';
@@ -62,10 +61,10 @@ const directory = temporaryFolder('python-client');
 const driver = pythonDriver();
 const clients = { JavaScript: javascriptClient, Python: pythonClient(driver) };
 const stops: (() => Promise<unknown>)[] = [driver.stop, () => removeTemporaryFolder(directory)];
-const sites: Record<number, Awaited<ReturnType<typeof startSite>>> = {};
+let site: Awaited<ReturnType<typeof startSite>>;
 
-async function startSite(rules: number) {
-  const network = await startTestNetwork({ inMemory: true, rules });
+async function startSite() {
+  const network = await startTestNetwork({ inMemory: true });
   stops.unshift(network.stop);
   const serve = async (token: string) => (await network.serve({ token })).url;
   const { url } = network;
@@ -76,11 +75,11 @@ async function startSite(rules: number) {
 }
 
 beforeAll(async () => {
-  [sites[5], sites[defaultRules]] = await Promise.all([startSite(5), startSite(defaultRules)]);
+  site = await startSite();
   const [bank, wallets] = await Promise.all([buildExample('bank'), buildTableProgram(source)]);
   await Promise.all([
-    sites[defaultRules].tables.create('wallets', { program: wallets, rows, separator: '/' }),
-    sites[defaultRules].tables.create('wide', {
+    site.tables.create('wallets', { program: wallets, rows, separator: '/' }),
+    site.tables.create('wide', {
       program: bank,
       rows: [...rows, ...longRows],
       separator: '/',
@@ -118,8 +117,8 @@ const flipsByte =
     return new Response(bytes.with(-fromEnd, bytes.at(-fromEnd)! ^ 1));
   };
 
-function sceneOf(rules: number, table: string, own: ComparedClient, other: ComparedClient) {
-  const { url, node, tables } = sites[rules]!;
+function sceneOf(table: string, own: ComparedClient, other: ComparedClient) {
+  const { url, node, tables } = site;
   const id: string = hex(randomBytes(8));
   const pay = (cents: number, to = id) => ({ key: 'rich', message: { to, cents } });
   const proxied = async (lies: readonly NodeLie[]): Promise<string> => {
@@ -175,7 +174,7 @@ type Scenario = {
   readonly name: string;
   /** How many cents must have arrived at the end. */
   readonly cents: number;
-  /** Whether it runs for every kind of table, and not only for `bank` on the default rules. */
+  /** Whether it runs for every kind of table, and not only for `bank`. */
   readonly isForAll?: true;
   readonly run: (scene: ReturnType<typeof sceneOf>) => Promise<unknown>;
 };
@@ -342,19 +341,13 @@ const scenarios: readonly Scenario[] = [
 ];
 
 // It needs Python 3.11 with `cryptography`.
-describe.skipIf(pythonPath === undefined).each([
-  { rules: defaultRules, table: 'bank' },
-  { rules: defaultRules, table: 'wallets' },
-  { rules: 5, table: 'bank' },
-])('$table on rules $rules', ({ rules, table }) => {
-  const chosen = scenarios.filter(
-    ({ isForAll }) => isForAll || (rules === defaultRules && table === 'bank'),
-  );
+describe.skipIf(pythonPath === undefined).each(['bank', 'wallets'])('%s', (table) => {
+  const chosen = scenarios.filter(({ isForAll }) => isForAll || table === 'bank');
   for (const { name, cents, run } of chosen)
     for (const [language, own] of Object.entries(clients))
       test.concurrent(`${language}: ${name}`, async () => {
         const other = Object.values(clients).find((client) => client !== own)!;
-        const scene = sceneOf(rules, table, own, other);
+        const scene = sceneOf(table, own, other);
         await run(scene);
         expect(await scene.count()).toBe(cents);
       });
@@ -365,7 +358,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   type Fields = Record<string, unknown>;
   const call = (table: string, method: string, given: Fields, client: Fields = {}) =>
     driver.call<Fields>(method, {
-      client: { url: sites[defaultRules]!.url, trust: 'dev', ...client },
+      client: { url: site.url, trust: 'dev', ...client },
       table,
       arguments: given,
     });
@@ -382,11 +375,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     ['ü/', {}],
     ['none/', {}],
   ])('proves the same rows of the range %s %o as the library', async (prefix, options) => {
-    const { rows, hasMore, proof } = await sites[defaultRules]!.tables.range(
-      'wide',
-      prefix,
-      options,
-    );
+    const { rows, hasMore, proof } = await site.tables.range('wide', prefix, options);
     const { from: start, ...rest } = options as Fields;
     const found = await call('wide', 'range', { prefix, start, ...rest });
     expect(Object.entries(found.rows!)).toEqual(rows.map(({ key, value }) => [key, value]));
@@ -398,7 +387,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('rejects an altered or incomplete range, and a table without ranges', async () => {
-    const { url, tables } = sites[defaultRules]!;
+    const { url, tables } = site;
     let first: Promise<ArrayBuffer> | undefined;
     const repeatsFirst: NodeLie = async (path, forward) => {
       if (!path.endsWith('/witness')) return undefined;
@@ -424,7 +413,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     const messages = new Array(1_000).fill({ key: 'rich', message: { to: 'full', cents: 1 } });
     const { version, outcomes } = await call('wide', 'apply', { id: 'full', messages });
     expect(outcomes).toHaveLength(1_000);
-    const { tables } = sites[defaultRules]!;
+    const { tables } = site;
     expect(await tables.apply('wide', { id: 'full', messages })).toMatchObject({ version });
     expect((await tables.get('wide', 'full')).value).toEqual({ cents: 1_000 });
     const wrongEntry = call('wide', 'apply', { id: 'entry', messages, entry: 'transact' });
@@ -432,14 +421,9 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('leaves a long batch in doubt if the node serves a head of format 1 from the past', async () => {
-    const { tables } = sites[defaultRules]!;
+    const { tables } = site;
     await tables.create('converted', { tableFormat: 1, program: await buildExample('bank'), rows });
-    const { apply, pay, replaying } = sceneOf(
-      defaultRules,
-      'converted',
-      clients.Python,
-      clients.Python,
-    );
+    const { apply, pay, replaying } = sceneOf('converted', clients.Python, clients.Python);
     const stale = await replaying([tableKeys.head(tables.address('converted'))]);
     await tables.convert('converted');
     const write = { messages: new Array(33).fill(pay(1)) };
@@ -465,24 +449,24 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     [50, '50'],
     [1e9, '1024'],
   ])('raises its bid to an entry price of %i, within its limit', async (quoted, price) => {
-    const { apply, count } = sceneOf(defaultRules, 'bank', clients.Python, clients.Python);
+    const { apply, count } = sceneOf('bank', clients.Python, clients.Python);
     const { lie, answers } = dropsFirstBid();
     const quotes: NodeLie = async (path, forward) =>
       path.startsWith('/v1/accounts/')
         ? Response.json({ ...((await (await forward()).json()) as object), entryPrice: quoted })
         : undefined;
     expect(await apply({}, lie, quotes)).toMatchObject({ repeated: false });
-    expect(await sites[defaultRules]!.node.transaction(answers.at(-1)!.id!)).toMatchObject({
+    expect(await site.node.transaction(answers.at(-1)!.id!)).toMatchObject({
       price,
     });
     expect(await count()).toBe(1);
   });
 
   test('follows a program that is replaced while its transaction waits', async () => {
-    const { tables } = sites[defaultRules]!;
+    const { tables } = site;
     await tables.create('replaced', { program: await buildExample('bank'), rows });
     const program = await otherBank();
-    const { apply, count } = sceneOf(defaultRules, 'replaced', clients.Python, clients.Python);
+    const { apply, count } = sceneOf('replaced', clients.Python, clients.Python);
     const { lie, answers } = dropsFirstBid(() => tables.configure('replaced', { program }));
     await apply({}, lie);
     // One bid was dropped, one was refused, and the third has the new program.
@@ -491,7 +475,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('submits a signed request, and reports a transaction that throws', async () => {
-    const { node, tables } = sites[defaultRules]!;
+    const { node, tables } = site;
     const table = hex(tables.address('wallets'));
     const page = await openRequests({ node, trust: 'dev', table });
     const request = await page.sign(await createSigner(), 'k', { note: 'é' });
@@ -509,7 +493,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
 
   /** One client for a proxy with each list of lies. The lists can be changed later. */
   async function listOf(...lies: NodeLie[][]) {
-    const scene = sceneOf(defaultRules, 'wallets', clients.Python, clients.Python);
+    const scene = sceneOf('wallets', clients.Python, clients.Python);
     const bids = new Set<string>();
     const misdirected: string[] = [];
     const url = await Promise.all(
@@ -520,7 +504,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
           if (isSubmission(path)) bids.add(hex(request!.body));
           return undefined;
         });
-        const proxy = await lyingProxy(sites[defaultRules]!.url, own);
+        const proxy = await lyingProxy(site.url, own);
         stops.unshift(proxy.stop);
         return { url: proxy.url, token_file: saved(token, token) };
       }),
@@ -601,7 +585,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
   });
 
   test('uses a signer, a key file, a token and a trust file', async () => {
-    const { node, tables, serve, genesis } = sites[defaultRules]!;
+    const { node, tables, serve, genesis } = site;
     const seed = new Uint8Array(randomBytes(32));
     const { publicKey } = nativeKeys(seed);
     await transact({ node, actions: [{ kind: 'transfer', to: publicKey, tokens: 100_000n }] });
@@ -627,7 +611,7 @@ describe.skipIf(pythonPath === undefined)('Python', () => {
     // The write has been applied, so no response of a node may say otherwise.
     await failsWith(apply({ token_file: null }), 'API_UNAUTHORIZED', true);
     await failsWith(apply({ key_file: saved('other', 'ab'.repeat(32)) }), 'TABLE_NOT_WRITER');
-    await failsWith(apply({ url: sites[5]!.url }), 'AUDIT_OTHER_NETWORK', true);
+    await failsWith(apply({ url: (await startSite()).url }), 'AUDIT_OTHER_NETWORK', true);
     const strict = formatTrust(checkpointOf(genesis, { ...devPolicy, loss: '1e-15' }));
     await failsWith(apply({ trust: saved('strict', strict) }), 'AUDIT_POLICY');
   });

@@ -1,4 +1,4 @@
-// Goal: a bulk batch shows how far its round has come, and why more validators were drawn.
+// Goal: a bulk batch shows how far its round has come.
 // Method: embedded networks whose program calls are intercepted. The status is read at each call and
 // at each final block, so no observation depends on timing. The display then gets what was read.
 import { randomBytes } from 'node:crypto';
@@ -20,12 +20,11 @@ const rows = Array.from({ length: 2_400 }, (_, at) => ({ key: `k${at}`, value: {
 const fuel = 1_500_000n;
 type Round = NonNullable<TableView['run']> & { progress: RoundProgress };
 const isRound = (run: TableView['run']): run is Round => run?.stage === 'step' && !!run.progress;
-const isRedrawn = (run: TableView['run']) => isRound(run) && run.progress.redraws > 0;
 
 /** The views of a round over all rows. No program runs until a final block's view fulfills `waitsFor`. */
 async function observeRound(
   waitsFor: ((run: TableView['run']) => boolean) | null,
-  options: Pick<EmbeddedOptions, 'faulty' | 'fault' | 'parameters' | 'rules'>,
+  options: Pick<EmbeddedOptions, 'faulty' | 'fault'>,
 ) {
   const nonce = randomBytes(32);
   const network = await startTestNetwork({ nonce, inMemory: true, ...options });
@@ -77,31 +76,4 @@ test('the node counts the parts that it has run in a long round', async () => {
   const own = runs.flatMap(({ progress }) => progress.ownParts ?? []);
   expect(own.some(({ done, total }) => done > 0 && done < total)).toBe(true);
   expect(logOf(runs)).toMatch(/running 4 parts, \d accepted; this node has run [1-9] of its \d$/m);
-});
-
-test('under rules 6, slow validators are named as late, and the node counts the parts that it has run', async () => {
-  const runs = await observeRound(isRedrawn, { rules: 6, faulty: 0, fault: null });
-  expect(runs[0]!.progress).toMatchObject({ acceptedParts: 0, redraws: 0, late: [] });
-  expect(runs.find(isRedrawn)!.progress.late.length).toBeGreaterThanOrEqual(2);
-  const own = runs.flatMap(({ progress }) => progress.ownParts ?? []);
-  expect(own.some(({ done }) => done === 0)).toBe(true);
-  expect(own.some(({ done, total }) => done > 0 && done < total)).toBe(true);
-
-  const log = logOf(runs);
-  expect(log).toMatch(/^round 1: validators [\d, ]+ missed a deadline, so more were drawn$/m);
-  expect(log).toMatch(/running 4 parts, \d accepted; this node has run [1-9] of its \d$/m);
-});
-
-test('under rules 6, a wrong result causes another draw without a missed deadline', async () => {
-  const parameters = { commitWindowMs: 600_000, revealWindowMs: 600_000 };
-  const runs = await observeRound(null, {
-    rules: 6,
-    faulty: 1,
-    fault: 'wrong-result',
-    parameters,
-  });
-  expect(runs.flatMap(({ progress }) => progress.late)).toEqual([]);
-
-  const notes = logOf(runs).match(/^round 1: .*$/gm);
-  expect(notes).toEqual(['round 1: too few validators gave the same result, so more were drawn']);
 });

@@ -1,4 +1,4 @@
-// Goal: a running network switches to rules 7 in the middle of a transition, and then takes writes without
+// Goal: a running network switches from rules 6 to 8 in the middle of a transition, and then takes writes without
 // waiting for a validator that is down.
 // Method: run four nodes with real disks and sandboxes, and hold a round's program until the switch. The commit
 // window is longer than the test, so no timeout replaces the stopped seat. Compare the root with that of a twin table.
@@ -27,14 +27,14 @@ const victim = 3;
 /** The victim is among the first two seats of half of all lanes. */
 const orderCountMax = 40;
 
-test('a transition spans the switch to rules 7, and writes then pass over a stopped seat', async () => {
+test('a transition spans the switch from rules 6 to 8, and writes then pass over a stopped seat', async () => {
   const changes = { version: 6, epochMs: 3_000 };
   const { nodes, start, stop } = await seatsOf(4, changes, 600_000);
   const networks = memoryNetworks(4);
   const holdingRounds = (options: NodeOptions): NodeOptions => {
     const render: Executor['render'] = async (...call) => {
-      for (const node of nodes) if (node.rules.version === 6) node.readyFor(7);
-      await until('the rules have changed', () => nodes[0]!.rules.version === 7);
+      for (const node of nodes) if (node.rules.version === 6) node.readyFor(8);
+      await until('the rules have changed', () => nodes[0]!.rules.version === 8);
       return options.executor.render(...call);
     };
     const network = networks[options.seat!]!;

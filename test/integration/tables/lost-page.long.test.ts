@@ -1,4 +1,4 @@
-// Goal: on real seats, an order that reads a lost page fails its whole group only before rules 6.
+// Goal: on real seats, an order that reads a lost page does not fail its whole group.
 // Method: nodes in this process with real disks and sandboxes. All holders of one bucket lose their disks,
 // and one transaction then sends an order for a lost row and an order for another row.
 import { rm } from 'node:fs/promises';
@@ -34,13 +34,8 @@ const sharing = (options: NodeOptions): NodeOptions => ({
 });
 const lost = { kind: 'failed', failure: { code: 'TABLE_JOB_FAILED', detail: 'INPUT_UNAVAILABLE' } };
 
-test.each([
-  [5, 1, lost],
-  [6, 1, { kind: 'done' }],
-  [6, 2, { kind: 'done' }],
-  [7, 2, { kind: 'done' }],
-])('with rules %i and format %i, the other order ends as %o', async (version, format, other) => {
-  const { nodes, start, stop, losePages, directoryOf } = await seatsOf(4, { version });
+test.each([1, 2])('with format %i, the other order is applied', async (format) => {
+  const { nodes, start, stop, losePages, directoryOf } = await seatsOf(4, {});
   await start(seats, sharing);
   const table = await createTableAt(
     nodes[0]!,
@@ -88,5 +83,5 @@ test.each([
     return entry?.kind === 'ended' ? entry.record.outcome : null;
   };
   await until('both orders end', () => outcomeOf(1n) !== null, 120_000);
-  expect([0n, 1n].map(outcomeOf)).toMatchObject([lost, other]);
+  expect([0n, 1n].map(outcomeOf)).toMatchObject([lost, { kind: 'done' }]);
 });

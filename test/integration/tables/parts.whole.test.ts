@@ -1,5 +1,5 @@
-// Goal: on real nodes, heavy groups run in parts: on other validators under rules 7, and on one's own sandboxes under
-// rules 6. False records of one validator are never used.
+// Goal: on real nodes, heavy groups run in parts on other validators.
+// False records of one validator are never used.
 // Method: nodes with real disks and sandboxes. Each seat's executor notes what it runs, and one can forge records.
 import { beforeAll, expect, test } from 'vitest';
 import type { Executor } from '../../../node/base/interfaces.ts';
@@ -21,8 +21,8 @@ beforeAll(async () => {
   program = await buildTableProgram(slowCounterSource);
 }, 120_000);
 
-async function begin(version: number, seats: number, forger: number | null = null) {
-  const { nodes, start } = await seatsOf(seats, { version }, 20_000);
+async function begin(seats: number, forger: number | null = null) {
+  const { nodes, start } = await seatsOf(seats, {}, 20_000);
   const seen = { recorded: new Array(seats).fill(0), merges: [] as Merge[] };
   const watched = (options: NodeOptions): NodeOptions => {
     const { executor, seat } = options;
@@ -40,7 +40,7 @@ async function begin(version: number, seats: number, forger: number | null = nul
       seen.merges.push({ seat: seat!, records, own: seen.recorded[seat!] });
       return executor.transact!(run, signal);
     };
-    const width = () => (version === 7 ? 1 : 2);
+    const width = () => 1;
     return { ...options, executor: { ...executor, width, recordPart, transact } };
   };
   await start([...Array(seats).keys()], watched);
@@ -75,8 +75,8 @@ async function begin(version: number, seats: number, forger: number | null = nul
 /** The records that a seat has merged, and how many it had made by itself. */
 type Merge = { readonly seat: number; readonly records: readonly string[]; readonly own: number };
 
-test('under rules 7, a seat merges all calls after running a third of them', async () => {
-  const { write } = await begin(7, 6);
+test('a seat merges all calls after running a third of them', async () => {
+  const { write } = await begin(6);
   expect((await write()).flatMap(({ records }) => records)).toEqual([]);
   const isHelped = ({ records, own }: Merge) =>
     records.length === callCount && 3 * own === callCount;
@@ -85,20 +85,10 @@ test('under rules 7, a seat merges all calls after running a third of them', asy
 
 test('no other seat merges the false records of a validator', async () => {
   const forger = 2;
-  const { write } = await begin(7, 4, forger);
+  const { write } = await begin(4, forger);
   const merges: Merge[] = [];
   while (merges.length < 16) merges.push(...(await write()));
   const misled = merges.filter(({ records }) => records.some((line) => line.includes('forged')));
   expect(misled.filter(({ seat }) => seat !== forger)).toEqual([]);
   expect(merges.some(({ seat, records }) => seat !== forger && records.length > 0)).toBe(true);
-});
-
-test('under rules 6, a seat runs all parts on its own sandboxes', async () => {
-  const { write } = await begin(6, 4);
-  await write();
-  const merges = await write();
-  expect(merges.map(({ records, own }) => [records.length, own])).toContainEqual([
-    callCount,
-    callCount,
-  ]);
 });

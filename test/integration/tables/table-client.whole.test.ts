@@ -2,7 +2,7 @@
 // interruptions or hidden records, false data from a node is never returned, and the console shows a
 // transition.
 // Method: use the library over HTTP against a network of four in this process, with the bank example
-// and Chromium. It has rules 4, so all batches are bulk batches; see table-orders.whole.test.ts.
+// and Chromium. Its tables have format 1, and all batches are bulk batches; see table-orders.whole.test.ts.
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -11,10 +11,12 @@ import { type Client, createClient } from '../../../node/client/http/http.ts';
 import { openTables, type TableAccount } from '../../../node/client/tables/tables.ts';
 import type { BatchTicket } from '../../../node/client/tables/write-types.ts';
 import { hex } from '../../../protocol/bytes.ts';
+import { erasKey } from '../../../protocol/ledger/tables/eras.ts';
 import { tableKeys } from '../../../protocol/ledger/tables/store.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { devAccount } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { orderBytesMax } from '../../../protocol/table/encoding/orders.ts';
 import { type Document, deviations } from '../../support/nodes/api.ts';
 import { all as allOf, withoutMemory } from '../../support/nodes/client-answers.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
@@ -35,7 +37,11 @@ const rows = [...oddKeys, ...Array.from({ length: 3_000 }, (_, at) => `k${at}`)]
   key,
   value: { cents: 1_000 },
 }));
-const pay = (key: string, to: string, cents: number) => ({ key, message: { to, cents } });
+/** The default note makes the message too long for a small order. */
+const pay = (key: string, to: string, cents: number, note = 'x'.repeat(orderBytesMax)) => ({
+  key,
+  message: { to, cents, note },
+});
 let network: TestNetwork;
 let node: Client;
 let tables: TableAccount;
@@ -43,11 +49,11 @@ let program: Uint8Array;
 
 beforeAll(async () => {
   const nonce = randomBytes(32);
-  network = await startTestNetwork({ rules: 4, nonce });
+  network = await startTestNetwork({ nonce });
   node = createClient({ url: network.url });
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
-  await tables.create('bank', { program, rows, batchBytes: 40_000 });
+  await tables.create('bank', { program, rows, batchBytes: 40_000, tableFormat: 1 });
 });
 afterAll(async () => {
   await network?.stop();
@@ -79,7 +85,7 @@ test('a load split into several edits stores all rows, including unusual keys', 
 test('the default fuel and budget are enough for a batch of two rounds', async () => {
   const messages = rows
     .slice(-2_000)
-    .map(({ key }, at) => pay(key, `new${at}`, at === 7 ? 1e6 : 1));
+    .map(({ key }, at) => pay(key, `new${at}`, at === 7 ? 1e6 : 1, ''));
   const stages = new Set<string>();
   const before = await tokens();
   const { changed, ...tried } = await tables.dryRun('bank', { messages });
@@ -156,7 +162,7 @@ test('refuses a valid proof of something else, a wrong page and too weak an assu
   await expect(allOf(stale)).rejects.toMatchObject(wrong);
   const other = await swapping('transitions/1/', 'transitions/0/');
   await expect(other.receipt('bank', 1)).rejects.toMatchObject(wrong);
-  const { address } = await tables.create('weak', { lossExponent: 1 });
+  const { address } = await tables.create('weak', { lossExponent: 1, tableFormat: 1 });
   const foreign = await swapping(hex(tables.address('bank')), address);
   await expect(foreign.get('bank', 'k1')).rejects.toMatchObject(wrong);
   const own = parseTrust(await node.trust());
@@ -167,7 +173,7 @@ test('refuses a valid proof of something else, a wrong page and too weak an assu
 });
 
 test('the owner can set writers, cancel their batches and delete the table', async () => {
-  const { address } = await tables.create('shared', { program });
+  const { address } = await tables.create('shared', { program, tableFormat: 1 });
   const keys = devAccount(1);
   // The guest's batch reaches no seat, so its transition cannot finish.
   const putBlob: Client['putBlob'] = async (bytes) => blobCid(bytes as Uint8Array);
@@ -198,7 +204,7 @@ const missing = () => fetch(`${network.url}/v1/tables/${'0'.repeat(64)}`);
 const withholding = (pattern: RegExp) => through((url) => (pattern.test(url) ? missing() : null));
 
 test('an audit continues from its evidence, and a node cannot hide an edit', async () => {
-  await tables.create('joint', { program, rows: rows.slice(-2) });
+  await tables.create('joint', { program, rows: rows.slice(-2), tableFormat: 1 });
   await tables.apply('joint', { messages: [pay('k2998', 'k2999', 5)] });
   const oldHead = await node.stateProof(tableKeys.head(tables.address('joint')));
   const { report, evidence: saved } = await tables.audit('joint', { since: 1 });
@@ -229,8 +235,9 @@ test('an audit continues from its evidence, and a node cannot hide an edit', asy
     { key: 'new', after: 7 },
   ]);
   expect((await without(/versions|blobs/)).edits).toEqual([{ version: 3, changed: null }]);
+  // The eras show the edit, even without its record.
   const hidden = await without(/transitions\/2\//);
-  expect(hidden.report).toMatchObject({ verdict: 'cannot-tell', code: 'AUDIT_TABLE_GAP' });
+  expect(hidden.report).toMatchObject({ verdict: 'refuted', code: 'AUDIT_TABLE_EDITED' });
   const filled = await tables.audit('joint', { saved: hidden.evidence });
   expect(filled.report.code).toBe('AUDIT_TABLE_EDITED');
 
@@ -242,8 +249,12 @@ test('an audit continues from its evidence, and a node cannot hide an edit', asy
   expect(await codeOf(stale.audit('bank', { since: 1 }))).toBe('TABLE_ANSWER_WRONG');
   expect(await codeOf(tables.audit('bank', { saved }))).toBe('TABLE_AUDIT_FILE');
   expect(await codeOf(tables.audit('joint', { saved, since: 3 }))).toBe('TABLE_AUDIT_FILE');
-  // The record that made the first version decides which program is allowed by default.
-  const silent = await withholding(/transitions\/2\//);
+  // Without eras, the record that made the first version decides which program is allowed by default.
+  const eras = hex(erasKey(tables.address('joint')));
+  const silent = await through((url) => {
+    if (url.includes(eras)) return Promise.resolve(new Response(new Uint8Array(1)));
+    return url.includes('transitions/2/') ? missing() : null;
+  });
   expect(await codeOf(silent.audit('joint', { since: 3 }))).toBe('AUDIT_TABLE_GAP');
 });
 
@@ -258,7 +269,9 @@ test('a batch counts even if the node cannot tell its cost', async () => {
 test('a failed load reports how many rows it loaded', async () => {
   let reads = 0;
   const changing = () => (reads++ === 0 ? rows.slice(0, 2) : [rows[0]!, { key: '', value: 1 }]);
-  await expect(tables.create('half', { rows: changing, batchBytes: 1 })).rejects.toMatchObject({
+  await expect(
+    tables.create('half', { rows: changing, batchBytes: 1, tableFormat: 1 }),
+  ).rejects.toMatchObject({
     code: 'TABLE_LOAD_FAILED',
     message: expect.stringContaining('after 1 of 2 rows with TABLE_BATCH'),
   });

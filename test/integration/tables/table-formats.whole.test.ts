@@ -85,7 +85,7 @@ test('a node that claims earlier rules cannot get a new table into format 1', as
   const status = async () => ({ ...(await node.status()), rules: 5 });
   const misled = await openTables({ node: { ...node, status } });
   await expect(misled.create('misled', { rows })).rejects.toMatchObject({
-    code: 'TABLE_FORMAT_UNSUPPORTED',
+    code: 'NETWORK_RULES_OUTDATED',
   });
 });
 

@@ -1,7 +1,8 @@
 // Goal: a small batch goes as an order, with the answers of a bulk batch, and takes effect exactly once
 // among many writers, after an interruption, and through a node that lies.
-// Method: use the library and the commands over HTTP against four nodes in this process, which start with
-// rules 4 and switch to rules 5. The lies are replaced responses.
+// Method: use the library and the commands over HTTP against four nodes in this process. The tables have
+// format 1, in which a batch goes as a small order or in bulk. The lies are replaced responses.
+
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { loadProgram } from '../../../node/authoring/load-program.ts';
@@ -26,11 +27,11 @@ import { blobCid } from '../../../protocol/merkle/blob.ts';
 import { formatCid } from '../../../protocol/merkle/cid.ts';
 import { devAccount, devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
+import { orderBytesMax } from '../../../protocol/table/encoding/orders.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { type Document, deviations } from '../../support/nodes/api.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
-import { staleSettings } from '../../support/tables/stale-settings.ts';
-import { buildTableProgram } from '../../support/tables/transactions.ts';
 import { until } from '../../support/until.ts';
 
 const directory = temporaryFolder('orders');
@@ -47,7 +48,6 @@ let node: Client;
 let tables: TableAccount;
 let program: Uint8Array;
 let bank: string;
-let underRules4: unknown;
 
 const tokens = async () => BigInt((await node.account(tables.account)).tokens);
 const cents = async (key: string) => (await tables.get<{ cents: number }>(bank, key)).value?.cents;
@@ -72,9 +72,9 @@ async function steadyWriter(options: TablesOptions, to: string) {
   };
 }
 
-/** What one writer sees, without the fields that differ between any two runs, or in price. */
-async function script(name: string): Promise<unknown> {
-  await tables.create(name, { program, rows });
+/** What one writer sees, without the fields that differ between any two runs, in price, or by the note. */
+async function script(name: string, note: string): Promise<unknown> {
+  await tables.create(name, { program, rows, tableFormat: 1 });
   const answers: unknown[] = [];
   for (const options of [
     { messages: [pay('a'), pay('b', 2_000, 'hot')], expected: 1 },
@@ -85,23 +85,26 @@ async function script(name: string): Promise<unknown> {
     { messages: [{ key: 'broken', message: { kind: 'interest' } }] },
     { messages: fanOut('a') },
   ]) {
+    const messages = options.messages.map(({ key, message }) => ({
+      key,
+      message: { ...message, note },
+    }));
     const before = await tokens();
-    const answer = await tables.apply(name, options).catch(({ detail }) => detail);
+    const answer = await tables.apply(name, { ...options, messages }).catch(({ detail }) => detail);
     expect(answer.cost?.total ?? '0').toBe(`${before - (await tokens())}`);
     answers.push(answer);
   }
   answers.push((await tables.log(name)).data, await tables.getAt(name, 'a', 'before'));
-  const varying = /^(tag|receipt|cost|fuel|timeMs|endedHeight|blockTimeMs|staleWarning)$/;
+  const varying = /^(tag|batch|receipt|cost|fuel|timeMs|endedHeight|blockTimeMs|staleWarning)$/;
   return JSON.parse(JSON.stringify(answers, (key, value) => (varying.test(key) ? 0 : value)));
 }
 
 beforeAll(async () => {
   const nonce = new Uint8Array(randomBytes(32));
-  const dev = devGenesis({ seats: 4, nonce, timeMs: Date.now(), version: 4 });
+  const dev = devGenesis({ seats: 4, nonce, timeMs: Date.now(), version: defaultRules });
   // A test holds up a job, whose seats must not be replaced meanwhile.
   const genesis = {
     ...dev,
-    epochMs: 3_000,
     parameters: { ...dev.parameters, commitWindowMs: 600_000 },
   };
   const kept = { genesis, directory };
@@ -109,18 +112,17 @@ beforeAll(async () => {
   node = createClient({ url: network.url });
   tables = await openTables({ node });
   program = (await loadProgram('bank', () => '/nowhere')).bytes;
-  underRules4 = await script('four');
-  for (const one of network.nodes) one.readyFor(5);
-  bank = (await tables.create('bank', { program, rows, writers: 'anybody' })).address;
-  await until('the switch', async () => (await node.status()).rules === 5);
+  bank = (await tables.create('bank', { program, rows, writers: 'anybody', tableFormat: 1 }))
+    .address;
 });
 afterAll(async () => {
   await network?.stop();
   await removeTemporaryFolder(directory);
 });
 
-test('one writer gets the same answers after the switch, through orders', async () => {
-  expect(await script('five')).toEqual(underRules4);
+test('one writer gets the same answers through orders as through bulk batches', async () => {
+  const inBulk = await script('bulk', 'x'.repeat(orderBytesMax));
+  expect(await script('ordered', '')).toEqual(inBulk);
   const document = (await (await fetch(`${network.url}/openapi.json`)).json()) as Document;
   const check = async (name: string, end: (tag: string) => string, status: number) => {
     const { tag } = (await tables.receipt(name, 1)).transition;
@@ -131,12 +133,12 @@ test('one writer gets the same answers after the switch, through orders', async 
       [],
     ]);
   };
-  await check('five', (tag) => tag, 200);
-  await check('five', (tag) => `${tag}/refusals`, 200);
-  await check('four', (tag) => `${tag}?waitMs=0`, 404);
-  await check('four', (tag) => `${tag}/refusals`, 404);
-  await check('five', () => `${2n ** 64n}`, 400);
-  await check('five', (tag) => `${tag}?waitMs=20001`, 400);
+  await check('ordered', (tag) => tag, 200);
+  await check('ordered', (tag) => `${tag}/refusals`, 200);
+  await check('bulk', (tag) => `${tag}?waitMs=0`, 404);
+  await check('bulk', (tag) => `${tag}/refusals`, 404);
+  await check('ordered', () => `${2n ** 64n}`, 400);
+  await check('ordered', (tag) => `${tag}?waitMs=20001`, 400);
 });
 
 test('orders wait behind a bulk batch, can be canceled, and then share a version and a hot row', async () => {
@@ -349,54 +351,4 @@ test('the error for a lost version says why it was not kept for a day', async ()
   expect(await errorAt(1)).toContain('instead of a day');
   expect(await errorAt(version)).not.toContain('instead of a day');
   expect((await command('status', bank)).out).toMatch(/history .* instead of a day/);
-});
-
-test('a new table gets format 1 with a note about its proofs, and cannot have format 2', async () => {
-  const advice: string[] = [];
-  const advised = await openTables({ node, onAdvice: (text) => advice.push(text) });
-  expect(await advised.create('paged')).toMatchObject({ tableFormat: 1 });
-  expect(advice).toEqual([expect.stringContaining('shows up to 1,023 other rows')]);
-  const refusal = {
-    code: 'TABLE_FORMAT_UNSUPPORTED',
-    message: expect.stringContaining('runs rules 5'),
-  };
-  for (const format of [{ tableFormat: 2 as const }, { separator: '/' }])
-    await expect(tables.create('new', format)).rejects.toMatchObject(refusal);
-  await expect(tables.convert('paged')).rejects.toMatchObject(refusal);
-});
-
-test('the client does not seal old settings', async () => {
-  const { old, deceived } = await staleSettings(node);
-  const sealed = await deceived.configure('stock', { seal: true });
-  expect([old.length, sealed.writers, sealed.control?.threshold]).toEqual([0, [], null]);
-});
-
-test('a long batch with an id is refused before the table is read', async () => {
-  for (const count of [33, 9_000])
-    await expect(
-      tables.apply('unknown', { id: 'long', messages: new Array(count).fill(pay('long')) }),
-    ).rejects.toMatchObject({
-      code: 'TABLE_NOT_SMALL',
-      message: expect.stringContaining('at most 32 messages'),
-      mayBeApplied: false,
-    });
-});
-
-test('a batch with an id that has too many bytes for an order is not sent', async () => {
-  const big = { id: 'big', messages: fanOut('big') };
-  const { transitions } = await tables.status('bank');
-  for (const _ of [1, 2])
-    await expect(tables.apply('bank', big)).rejects.toMatchObject({
-      code: 'TABLE_NOT_SMALL',
-      mayBeApplied: false,
-    });
-  expect((await tables.status('bank')).transitions).toBe(transitions);
-});
-
-test('an error names the template to use instead of transact', async () => {
-  const program = await buildTableProgram('export function transact() {}');
-  await expect(tables.create('new', { program })).rejects.toMatchObject({
-    code: 'TABLE_TRANSACT_UNSUPPORTED',
-    message: expect.stringContaining('--template step'),
-  });
 });

@@ -229,9 +229,9 @@ test('proofs from before a conversion do not show that a large batch with an id 
   const status = async () => ({ ...(await node.status()), rules: 5 });
   const older = await openSession({ node: { ...node, status } });
   const upgraded = tableAccountOf({ ...older, genesis: { ...older.genesis, version: 5 } });
-  await expect(upgraded.apply('late', { ...request, tickets })).rejects.toMatchObject(inDoubt);
-  // A retry from another computer has no ticket.
-  await expect(upgraded.apply('late', request)).rejects.toMatchObject(inDoubt);
+  // The outcome of the earlier call needs no new work, with its ticket or without.
+  expect(await upgraded.apply('late', { ...request, tickets })).toMatchObject({ repeated: true });
+  expect(await upgraded.apply('late', request)).toMatchObject({ repeated: true });
 });
 
 /** A client that counts its requests for outcomes. `alter` replaces those that come with a receipt. */
@@ -399,14 +399,15 @@ test('what a table or the network cannot run is refused before anything is sent'
     ['TABLE_NEEDS_FORMAT_2', () => tables.create('new', { program, tableFormat: 1 })],
     ['TABLE_NEEDS_FORMAT_2', () => tables.configure('paged', { program })],
     ['TABLE_NEEDS_FORMAT_2', () => tables.dryRun('paged', { messages, tryProgram: program })],
-    ['TABLE_TRANSACT_UNSUPPORTED', () => older.configure('paged', { program })],
+    ['NETWORK_RULES_OUTDATED', () => older.create('new', { program })],
+    ['NETWORK_RULES_OUTDATED', () => older.configure('paged', { writers: [] })],
+    ['NETWORK_RULES_OUTDATED', () => older.apply('sums', { messages })],
+    ['NETWORK_RULES_OUTDATED', () => older.apply('sums', { messages, id: 'outdated' })],
+    ['NETWORK_RULES_OUTDATED', () => older.apply('paged', { messages, isEdit: true })],
+    ['NETWORK_RULES_OUTDATED', () => older.writer('sums').send(add('a'))],
   ] as const;
   const { tokens } = await node.account(tables.account);
   for (const [code, attempt] of attempts) await expect(attempt()).rejects.toMatchObject({ code });
-  await expect(older.create('new', { program })).rejects.toMatchObject({
-    code: 'TABLE_TRANSACT_UNSUPPORTED',
-    message: expect.stringMatching(/--template step.*switch the network to rules 6/),
-  });
   expect([changes, (await node.account(tables.account)).tokens]).toEqual([[], tokens]);
 });
 

@@ -1,5 +1,5 @@
-// Goal: under rules 7, each call's hint is beside its line in the log of its group. Rules 6 get none.
-// Method: the same calls on a network of each version.
+// Goal: each call's hint is beside its line in the log of its group.
+// Method: calls that fill several orders, on a network in this process.
 import { expect, onTestFinished, test } from 'vitest';
 import { testSigner } from '../../../node/authoring/test-signers.ts';
 import { openTable, openTables } from '../../../node/client/index.ts';
@@ -14,8 +14,8 @@ import { startTestNetwork } from '../../support/nodes/test-network.ts';
 
 const program = await buildDefinition('stock.ts');
 
-test.each([6, 7])('rules %i', async (rules) => {
-  const network = await startTestNetwork({ rules });
+test('a hint is beside its line', async () => {
+  const network = await startTestNetwork();
   onTestFinished(network.stop);
   const { node } = localNode(network);
   const { signal } = new AbortController();
@@ -43,6 +43,5 @@ test.each([6, 7])('rules %i', async (rules) => {
         seen.push([warehouse === undefined ? null : Number(warehouse), hint ?? 0]);
       }
   expect(seen.length).toBeGreaterThanOrEqual(402);
-  for (const [warehouse, hint] of seen)
-    expect(hint).toBe(rules === 6 || warehouse === null ? 0 : warehouse + 1);
+  for (const [warehouse, hint] of seen) expect(hint).toBe(warehouse === null ? 0 : warehouse + 1);
 });

@@ -20,13 +20,8 @@ import { storeDirectoryOf } from '../../../node/validator/runtime/resources.ts';
 import { openLevelStore } from '../../../node/validator/storage/level.ts';
 import { hex, unhex } from '../../../protocol/bytes.ts';
 import { jobId } from '../../../protocol/job/job.ts';
-import {
-  genesisCodec,
-  type NetworkParameters,
-  networkId,
-} from '../../../protocol/ledger/genesis.ts';
+import { type NetworkParameters, networkId } from '../../../protocol/ledger/genesis.ts';
 import { blobCid } from '../../../protocol/merkle/blob.ts';
-import { devGenesis } from '../../../protocol/receipt/trust/dev-keys.ts';
 import { defaultRules } from '../../../protocol/versions.ts';
 import { script } from '../cli/anwansi-process.ts';
 import { primesItems, primesProgram, signPrimes } from './in-process.ts';
@@ -72,8 +67,6 @@ export type FleetSetup = {
   readonly rules?: number;
   /** The epoch length. Set it so that seats can change. */
   readonly epochMs?: number;
-  /** The age of the genesis. Before rules 6, the chain makes blocks quickly until its time has caught up. */
-  readonly ageMs?: number;
   /** The timeout for a process to become ready. Default: one minute. */
   readonly readyMsMax?: number;
   /** The seats to start. Default: all. */
@@ -102,14 +95,6 @@ export async function startFleet(seats: number, options: FleetSetup = {}): Promi
   } = options;
   const root = await mkdtemp(join(tmpdir(), 'anwansi-fleet-'));
   const nonce = randomBytes(32);
-  if (options.ageMs !== undefined) {
-    const timeMs = Date.now() - options.ageMs;
-    const aged = {
-      ...devGenesis({ seats, nonce, timeMs, version: rules }),
-      ...(epochMs && { epochMs }),
-    };
-    await writeFile(join(root, 'genesis.cbor'), genesisCodec.encode(aged));
-  }
   const layout = await layDevNetwork({
     root,
     seats,

@@ -1,7 +1,6 @@
-// Goal: users can send tokens over HTTP and with commands on a running version 2 network, and see the
+// Goal: users can send tokens over HTTP and with commands on a running network, and see the
 // cost or the reason for a rejection. Every response matches the OpenAPI document.
-// Method: an embedded network of four with a real API, and a version 1 network, which has no
-// transactions.
+// Method: an embedded network of four with a real API.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +10,6 @@ import { nativeSuite } from '../../../../node/base/crypto.ts';
 import { accountSend, accountShow } from '../../../../node/cli/account/account.ts';
 import { transact } from '../../../../node/client/accounts/transaction.ts';
 import { createClient } from '../../../../node/client/http/http.ts';
-import { localNode } from '../../../../node/embedded/local-node.ts';
 import { signedTransactionCodec, transactionId } from '../../../../protocol/account/transaction.ts';
 import { hex } from '../../../../protocol/bytes.ts';
 import { stateKeys } from '../../../../protocol/ledger/state.ts';
@@ -25,11 +23,10 @@ import { startTestNetwork, type TestNetwork } from '../../../support/nodes/test-
 
 const folder = mkdtempSync(join(tmpdir(), 'anwansi-accounts-'));
 const owner = '11'.repeat(32);
-const start = (rules: number): Promise<TestNetwork> => startTestNetwork({ rules });
 
 let network: TestNetwork;
 beforeAll(async () => {
-  network = await start(2);
+  network = await startTestNetwork();
   writeFileSync(join(folder, 'owner.key'), `${owner}\n`, { mode: 0o600 });
 });
 afterAll(async () => {
@@ -135,19 +132,6 @@ test('`transact` applies several actions atomically', async () => {
   });
   const held = [5, 6, 7].map((index) => tokensOf(`dev${index}`));
   expect(await Promise.all(held)).toEqual([-12n, 5n, 6n].map((more) => devAccountTokens + more));
-});
-
-test('a version 1 network reports that it does not support transactions', async () => {
-  const old = await start(1);
-  try {
-    const { node } = localNode(old);
-    const action = { kind: 'transfer', to: devAccount(1).publicKey, tokens: 1n } as const;
-    await expect(transact({ node, actions: [action] })).rejects.toMatchObject({
-      code: 'TRANSACTION_UNSUPPORTED',
-    });
-  } finally {
-    await old.stop();
-  }
 });
 
 test.each([

@@ -1,6 +1,7 @@
 // Goal: an owner can request, transfer, rekey and give up a seat with commands. Each command reports
 // when the change takes effect, or what is missing.
 // Method: run the commands against the real API of a network with four seats and two newcomers.
+
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,6 +28,7 @@ import {
   devGenesis,
   devSeatSeed,
 } from '../../../../protocol/receipt/trust/dev-keys.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { runWords } from '../../../support/cli/command-line.ts';
 import { ask, type Document, deviations } from '../../../support/nodes/api.ts';
 import { startTestNetwork, type TestNetwork } from '../../../support/nodes/test-network.ts';
@@ -38,7 +40,12 @@ const commands = [
 ];
 
 async function served(epochMs: number) {
-  const dev = devGenesis({ seats: 4, nonce: randomBytes(32), timeMs: Date.now(), version: 2 });
+  const dev = devGenesis({
+    seats: 4,
+    nonce: randomBytes(32),
+    timeMs: Date.now(),
+    version: defaultRules,
+  });
   // The commands predict an epoch assuming that every seat is heard in each one, which takes enough
   // blocks.
   const parameters = { ...dev.parameters, heartbeatMs: 200 };

@@ -1,6 +1,6 @@
 // Goal: a job that its node could not broadcast is resubmitted once and settles.
-// Method: four real nodes, with the submitter's node disconnected until the job's deadline has passed.
-import { afterAll, describe, expect, test } from 'vitest';
+// Method: four real nodes, with the submitter's node disconnected while the clock jumps past the job's deadline.
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { loadProgram } from '../../../../node/authoring/load-program.ts';
 import { nativeKeys } from '../../../../node/base/crypto.ts';
 import { followJob, submitRenewing } from '../../../../node/client/jobs/follow.ts';
@@ -11,7 +11,6 @@ import { folderFiles } from '../../../../node/program/files.ts';
 import { jobView } from '../../../../node/validator/api/job-view.ts';
 import { blobDirectoryOf } from '../../../../node/validator/runtime/resources.ts';
 import { hex } from '../../../../protocol/bytes.ts';
-import { jobLifeMsMax } from '../../../../protocol/params.ts';
 import { devAccountSeed } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { createMachines } from '../../../support/nodes/in-process.ts';
 import { until } from '../../../support/until.ts';
@@ -33,7 +32,7 @@ describe('with a disconnected node', async () => {
       ...{ program, parameters: '{"from":0,"to":1000}', input: null, subtasks: null },
       ...{ lossExponent: 9, adversary: 'max' as const, fee: 1n },
     };
-    const signal = AbortSignal.timeout(160_000);
+    const signal = AbortSignal.timeout(100_000);
     const { executor, root } = machines;
     // The sandbox can only read the blob directory.
     const files = folderFiles(blobDirectoryOf(machines.directoryOf(0)));
@@ -54,13 +53,12 @@ describe('with a disconnected node', async () => {
     expect(hex((await submitRenewing(prepared, options)).id)).toBe(hex(prepared.id));
     const following = followJob({ ...options, prepared, renewal: options });
     following.catch(() => undefined);
+    const { now } = Date;
+    const later = vi.spyOn(Date, 'now').mockImplementation(() => now() + 300_000);
+    onTestFinished(() => later.mockRestore());
     const { includeByMs } = prepared.signed.job;
     const timeOf = (of: typeof node): number => of.state().final.header.timeMs;
-    await until(
-      'the others are past its time',
-      () => timeOf(other) > includeByMs,
-      60_000 + jobLifeMsMax,
-    );
+    await until('the others are past its time', () => timeOf(other) > includeByMs, 60_000);
     expect(renewals, 'it may still be ordered, as far as its node knows').toEqual([]);
     expect((await jobView(node, prepared.id))?.state).toBe('pending');
     cut = false;
@@ -74,5 +72,5 @@ describe('with a disconnected node', async () => {
       includedHeight: null,
       reason: { code: 'NOT_INCLUDED' },
     });
-  }, 180_000);
+  }, 120_000);
 });
