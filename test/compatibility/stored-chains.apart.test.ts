@@ -133,6 +133,8 @@ describe.each([
       2: { transitions: [{ failure: { detail: 'JOB_OUT_OF_TIME' } }, {}, {}] },
     },
   },
+  // The row had five units. One scheduled call added a unit before the network stopped, and one since.
+  { name: 'rules-8', version: 2, later: { 0: { reply: { most: { few: '7' } } } } },
 ])('$name', ({ name, version, later }) => {
   const { answers, run, replayAll, serve, resume } = useFixture<Answers>(name);
   const { root } = dataOf(answers.online[0]!);

@@ -40,7 +40,7 @@ describe('release-0.1', () => {
   test.each(titled(fixture.answers))('%s', (_, was) => expectVerdict(fixture, was));
 });
 
-describe.each(['release-0.2-first', 'rules-4', 'rules-6', 'rules-7'])('%s', (name) => {
+describe.each(['release-0.2-first', 'rules-4', 'rules-6', 'rules-7', 'rules-8'])('%s', (name) => {
   const fixture = useFixture<{ offline: Answer[] }>(name, ...databases);
   test.each(titled(fixture.answers.offline))('%s', (_, was) => expectVerdict(fixture, was));
 });

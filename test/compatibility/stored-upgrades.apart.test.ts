@@ -52,6 +52,8 @@ describe.each([
   ['release-0.6', 'net', 'bank', true],
   ['release-0.7', 'net', 'shop', true],
   ['release-0.8', 'net', 'shop', true],
+  // This one has already left rules 1, which pins that switch.
+  ['rules-8', 'first/net', null, false],
 ])('%s: %s', (name, folder, table, hasJournal) => {
   const { run, serve, network, online, readHistory } = useUpgraded(name, folder);
 

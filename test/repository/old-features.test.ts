@@ -15,8 +15,6 @@ const oldFeatures = Object.entries(featuresOf(oldestLiveRules))
 const allowed: Readonly<Record<string, readonly string[]>> = {
   // The bill of an old job.
   'node/cli/job/print-fuel.ts': ['limitMotions'],
-  // The spare seat that the receipts of rules 2 and 3 have. No client calls this.
-  'node/client/jobs/prepare.ts': ['tiers', 'fixedOrder'],
   // A saved simulation continues under its own rules.
   'node/extras/simulate/snapshot.ts': ['tables'],
   'node/extras/simulate/tables.ts': ['trieTables'],

@@ -4,7 +4,6 @@ import type { Digest } from '../../../protocol/crypto/hash.ts';
 import { signedMessage } from '../../../protocol/crypto/signature.ts';
 import {
   type AdversaryName,
-  assumedAdversary,
   type Job,
   jobCodec,
   jobId,
@@ -19,8 +18,6 @@ import {
   subtaskCountMax,
   waveCountMin,
 } from '../../../protocol/params.ts';
-import { planFor, votesNeeded } from '../../../protocol/sampling/plan.ts';
-import { featuresOf } from '../../../protocol/versions.ts';
 import { freshNonce } from '../../api-schema/nonce.ts';
 import type { Executor, Files } from '../../base/interfaces.ts';
 import { rewriterFields } from '../../program/admitted.ts';
@@ -318,21 +315,6 @@ export async function renewJob(
   };
   const named = await signJob(underLoad(job, anchor, gateway), gateway, keys, signal);
   return { ...before, ...named, renewals: before.renewals + 1 };
-}
-
-/**
- * One spare seat if a lane has no more than K seats. In that case a single silent seat would cause
- * another draw, which weakens the receipt's bound (V81). Version 1 has no spare seats and needs none,
- * and neither do rules whose waves all follow one order.
- */
-export function defaultSpare(
-  { tier, lossExponent, adversary }: Pick<JobOptions, 'tier' | 'lossExponent' | 'adversary'>,
-  { rules, seats }: { readonly rules: number; readonly seats: number },
-): number {
-  const { tiers, fixedOrder } = featuresOf(rules);
-  if (!tiers || fixedOrder || tier === 'none') return 0;
-  const adversarial = votesNeeded(seats, assumedAdversary(adversary)) - 1;
-  return planFor({ seats, adversarial, lossExponent, skippedViews: 0 }).certain ? 0 : 1;
 }
 
 async function signJob(

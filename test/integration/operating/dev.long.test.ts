@@ -88,5 +88,5 @@ test('refuses a folder that holds a network with other seats or rules', async ()
   const older = ['dev', '--rules', '1', '--data-dir', 'net', '--api-port', '0'];
   const { exitCode, err } = await runWords([dev], older, { directory: place.directory });
   expect(exitCode).toBe(2);
-  expect(err).toContain('began with rules of version 7');
+  expect(err).toContain('began with rules of version 8');
 });

@@ -2,7 +2,6 @@
 // Method: use lanes among 64 seats, with some seats of the first draw silent. The expected value is the
 // hypergeometric tail, computed here from binomials.
 import { expect, test } from 'vitest';
-import { defaultSpare } from '../../../node/client/jobs/prepare.ts';
 import { compare, formatRatio, ratio } from '../../../protocol/ratio.ts';
 import { assuranceSentence, plainAssurance } from '../../../protocol/receipt/job/assurance.ts';
 import { concludeAudit } from '../../../protocol/receipt/job/audit.ts';
@@ -64,11 +63,8 @@ test('votes from later draws alone prove nothing unless there are more than K', 
   expect(codeAt(many, '1e-9')).toBeNull();
 });
 
-test('the default spare seat in large networks makes up for one silent seat', () => {
-  const spareOf = (seats: number, version: number): number =>
-    defaultSpare({ lossExponent: 9, adversary: '1/5' }, { seats, rules: version });
-  expect([spareOf(7, 2), spareOf(41, 2), spareOf(64, 1), spareOf(64, 4)]).toEqual([0, 0, 0, 0]);
-  const spared = redrawnScene({ silent: 1, spare: spareOf(64, 2) });
+test('a spare seat in large networks makes up for one silent seat', () => {
+  const spared = redrawnScene({ silent: 1, spare: 1 });
   expect(spared.audit('1e-9').assurance!.waves).toEqual([1]);
   expect(codeAt(spared, '1e-9')).toBeNull();
 });

@@ -28,7 +28,7 @@ reachEveryLine('storage', {
   B12: 'test/node/validator/interfaces/blobs.whole.test.ts',
   B15: 'test/node/validator/interfaces/blobs.whole.test.ts',
   B17: 'test/node/validator/runtime/node-failure.whole.test.ts',
-  B18: 'test/integration/jobs/rules-2.whole.test.ts',
+  B18: 'test/integration/jobs/tiers-and-combines.whole.test.ts',
   B21: 'test/node/validator/runtime/machines/machine-index.test.ts',
   B22: 'test/node/validator/runtime/machines/machine-index.test.ts',
   B19: 'test/node/validator/storage/handovers.test.ts',
