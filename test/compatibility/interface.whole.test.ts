@@ -35,7 +35,7 @@ const changes: readonly Change[] = [
   ['code TABLES_UNSUPPORTED is gone', 'TABLES_UNSUPPORTED'],
   ['code TABLE_FORMAT_UNSUPPORTED is gone', 'TABLE_FORMAT_UNSUPPORTED'],
   ['code TABLE_TRANSACT_UNSUPPORTED is gone', 'TABLE_TRANSACT_UNSUPPORTED'],
-  ['flag anwansi quote --rules is gone', 'quote --rules'],
+  ['flag anwansi quote --rules is gone', '`quote` has lost `--rules`'],
   ['route get /v1/outputs 429 is gone', 'GET /v1/outputs'],
   ...removedFlags('program new', '--table --for-table --for-table-step --machine'),
   ...removedFlags('program new', '--ledger --ledger2 --certificates'),

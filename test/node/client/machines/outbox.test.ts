@@ -10,16 +10,16 @@ import {
   transactionCodec,
 } from '../../../../protocol/account/transaction.ts';
 import { hex, sameBytes } from '../../../../protocol/bytes.ts';
-import { waitingCountMax } from '../../../../protocol/ledger/machines/store.ts';
 import { taskKeys } from '../../../../protocol/ledger/tasks/store.ts';
 import { madeBy } from '../../../../protocol/machine/capability.ts';
 import { jsonValue, type Message, ownedEntryCodec } from '../../../../protocol/machine/value.ts';
 import { ledgerValueBytesMax } from '../../../../protocol/params.ts';
 import type { SignedNonce } from '../../../../protocol/receipt/state/expiry-proof.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { noProofs } from '../../../support/nodes/client-answers.ts';
 import { expiryChain } from '../../../support/receipt/expiry-chain.ts';
 
-const chain = expiryChain(3);
+const chain = expiryChain(defaultRules);
 const { genesis } = chain;
 chain.growPast(31_000);
 const refusal = (code: string) =>
@@ -183,9 +183,10 @@ test('a name is looked up again if it now refers to another machine', async () =
 test("sends no more than a machine's inbox holds, and an abort ends all waits", async () => {
   const stop = new AbortController();
   const { groups, asked, sendAll } = await scene(() => ({ state: 'pending' }), stop.signal);
-  const answers = sendAll(upTo(waitingCountMax + 1));
+  // An inbox has 768 places for one sender.
+  const answers = sendAll(upTo(769));
   await expect.poll(() => groups.length, { interval: 5 }).toBeGreaterThan(0);
   stop.abort({ code: 'enough' });
   expect(new Set(await answers)).toEqual(new Set(['enough']));
-  expect([groups.reduce((sum, count) => sum + count), asked.open]).toEqual([192, 0]);
+  expect([groups.reduce((sum, count) => sum + count), asked.open]).toEqual([512, 0]);
 });
