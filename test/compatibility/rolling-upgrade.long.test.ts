@@ -206,7 +206,8 @@ withRelease('a network of 0.8 upgrades and switches its rules under load', async
   await old.run(`table audit ${table} --since ${since - 1} --save before.audit`, first);
   const oldMirror = old.start(mirror, second);
   const upgradedShop = await upgraded.open(urls.toReversed());
-  const [library, python] = [payerOf(upgradedShop), upgraded.pythonPayer(urls.toReversed())];
+  const library = payerOf(upgradedShop);
+  const python = upgraded.pythonPayer(urls.toReversed());
   const clients = new AbortController();
   const stream = payments.keepPaying({
     'library of 0.8': upgradedAt(clients.signal, payerOf(await old.open(urls)), library),

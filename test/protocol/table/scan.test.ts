@@ -158,7 +158,7 @@ test.each([
   expect(timeOfCall(`_schedule/${id}`)).toBe(timeMs);
 });
 
-test.each(['"text"', '1', '[]', 'null'])('a row with the message %s is no call', (message) => {
+test.each(['"text"', '1', '[]', 'null'])('a row with the message %s is not a call', (message) => {
   expect(storedCallOf('{"key":"a","message":{}}')).not.toBeNull();
   expect(storedCallOf(`{"key":"a","message":${message}}`)).toBeNull();
 });
