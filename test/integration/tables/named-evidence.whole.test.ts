@@ -16,6 +16,7 @@ import { parseTrust } from '../../../protocol/receipt/trust/trust.ts';
 import { runWords } from '../../support/cli/command-line.ts';
 import { startTestNetwork, type TestNetwork } from '../../support/nodes/test-network.ts';
 import { buildTableProgram } from '../../support/tables/transactions.ts';
+import { until } from '../../support/until.ts';
 
 const directory = temporaryFolder('named');
 const keys = [0, 1, 2, 3].map((at) => hex(devAccount(at).publicKey));
@@ -36,6 +37,7 @@ export function transact({ input, id }, db, { refuse }) {
 
 beforeAll(async () => {
   network = await startTestNetwork();
+  await until('a final block', () => network.nodes[0]!.state().final.header.height > 0);
   for (const release of [1, 2]) {
     const bytes = await buildTableProgram(sourceOf(release));
     writeFileSync(join(directory, `${release}.wasm`), bytes);
