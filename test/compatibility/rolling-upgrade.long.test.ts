@@ -5,7 +5,7 @@
 // Method: the sources of that release are taken from git. Four validator processes run, and back ends pay throughout.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -260,15 +260,17 @@ withRelease('a network of 0.8 upgrades and switches its rules under load', async
     [0, 0],
   ]);
 
-  // The current release installs its own template, whose scan sees one version among the payments.
+  // The current release adds a scan to the project of 0.8, which sees one version among the payments.
   upgraded.link();
-  cpSync(join(packageRoot, 'programs/templates/table/source'), path('shop/source'), {
-    recursive: true,
-  });
+  const source = path('shop/source/program.ts');
+  const template = readFileSync(join(packageRoot, 'programs/templates/table/source/program.ts'));
+  const [report] = /^ {2}report: .*?^ {2}\}\),\n/ms.exec(`${template}`)!;
+  writeFileSync(source, readFileSync(source, 'utf8').replace('  importAccounts:', `${report}$&`));
   await despiteLoad(() => upgraded.run(`table deploy ${table} --program shop`, first));
   const { program: rebuilt } = await upgraded.run(`table status ${table}`, first);
   expect(rebuilt).not.toBe(program);
-  await upgraded.run(`account send --to ${upgradedShop.$address} --tokens 1000000`, first);
+  const funding = `account send --to ${upgradedShop.$address} --tokens 1000000`;
+  await upgraded.offline(`${funding} --api ${first} --key-file jobs.key`);
   expect(await upgraded.run(`table call ${table} report {"branch":"north"}`, first)).toMatchObject({
     reply: { cents: accountNames.length * openingCents },
   });
