@@ -10,6 +10,7 @@ import { networkId } from '../../../../protocol/ledger/genesis.ts';
 import type { SignedNonce } from '../../../../protocol/receipt/state/expiry-proof.ts';
 import { devAccount } from '../../../../protocol/receipt/trust/dev-keys.ts';
 import { devTrust } from '../../../../protocol/receipt/trust/trust.ts';
+import { defaultRules } from '../../../../protocol/versions.ts';
 import { digest, noProofs, problem } from '../../../support/nodes/client-answers.ts';
 import { expiryChain } from '../../../support/receipt/expiry-chain.ts';
 
@@ -49,14 +50,14 @@ test.each<[string, Script, string, number]>([
   ],
   [
     'applies it, and uses another genesis',
-    { prove: (signed) => atDeadline(signed, expiryChain(4, otherNetwork)) },
+    { prove: (signed) => atDeadline(signed, expiryChain(defaultRules, otherNetwork)) },
     'unknown',
     1,
   ],
   ['proves that it failed in a block', { tokens: tooMany, prove: noProofs.expiryProof }, 'gone', 1],
 ])('a node calls a transfer late, %s', async (_, script, state, signatures) => {
   const { drops, tokens = 1_000n, prove = atDeadline } = script;
-  const chain = expiryChain(4);
+  const chain = expiryChain(defaultRules);
   const nonces = new Set<bigint>();
   const node = {
     genesis: async () => chain.genesis,
@@ -91,7 +92,7 @@ test.each([
 ])(
   'an accepted transfer expires while chain time %s',
   async (_, catchUp, proves, expiries, state, signatures) => {
-    const chain = expiryChain(4);
+    const chain = expiryChain(defaultRules);
     chain.grow(1_000);
     const nonces = new Set<bigint>();
     const node = {
@@ -128,7 +129,7 @@ test.each([
 ])(
   'the fate of an absent batch if %s',
   async (_, script: { epochMs?: number; network?: Uint8Array; signedFor?: string }, end) => {
-    const chain = expiryChain(4, { epochMs: script.epochMs ?? 0 });
+    const chain = expiryChain(defaultRules, { epochMs: script.epochMs ?? 0 });
     chain.growPast(9_000);
     let polls = 0;
     const view = { queue: [], run: null, timeMs: 12_000 };
