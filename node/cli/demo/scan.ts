@@ -9,9 +9,7 @@ import { transitionSplit } from '../../client/split/transition.ts';
 import { provedReceipt } from '../../client/tables/read/read.ts';
 import { orderAction } from '../../client/tables/session.ts';
 import { openSession, tableAccountOf } from '../../client/tables/tables.ts';
-import { attemptTransaction, untilFinish } from '../../client/typed/calls.ts';
-import { awaitFinish } from '../../client/typed/finish.ts';
-import { provableCalls } from '../../client/typed/provable-calls.ts';
+import { callWithReceipt } from '../../client/typed/call-with-receipt.ts';
 import type { Context } from '../frame/command.ts';
 import type { JobConnection } from '../job/embedded-network.ts';
 import { accountKey, openingCents, tableTerms } from './accounts.ts';
@@ -44,21 +42,16 @@ export async function runScan(
   });
   const table = unhex(created.address)!;
   await orderAction(session, { kind: 'transfer', to: table, tokens });
-  let receipt: Uint8Array | undefined;
-  const sender = untilFinish({
-    send: provableCalls(session, table, {}).send,
-    finish: async (scan, deadline) => {
-      const finished = await awaitFinish(session, table, scan, deadline);
-      receipt = finished.receipt;
-      return finished;
-    },
+  const { outcome, receipt } = await callWithReceipt(session, table, {
+    kind: 'scan',
+    operation: 'deposits',
+    input: 'north',
   });
-  const outcome = await attemptTransaction(sender, 'deposits', 'north', {});
   const cents = accountCount * openingCents;
   expectEqual('the total of the scan', `${outcome.ok && outcome.reply}`, `${cents}`);
   const { verdict } = await verifyOffline(await outcome.prove(), context);
   expectEqual('the verdict on the scan', verdict, 'verified');
-  const { number } = provedReceipt(session, table, receipt!).record;
+  const { number } = provedReceipt(session, table, receipt).record;
   const job = (await transitionSplit(session, table, number)).jobs.find(
     ({ step }) => step === 'scan',
   );

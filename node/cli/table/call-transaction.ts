@@ -6,15 +6,10 @@ import { batchName } from '../../client/tables/batches/tickets.ts';
 import type { CallTicket } from '../../client/tables/calls/network.ts';
 import { provedReceipt } from '../../client/tables/read/read.ts';
 import type { TableSession } from '../../client/tables/session.ts';
-import type { OpenedVersion, TableAccess } from '../../client/typed/access.ts';
-import {
-  attemptTransaction,
-  type OnceOptions,
-  type OperationOutcome,
-  untilFinish,
-} from '../../client/typed/calls.ts';
+import type { OpenedVersion } from '../../client/typed/access.ts';
+import { callWithReceipt, type SingleCall } from '../../client/typed/call-with-receipt.ts';
+import type { OperationOutcome } from '../../client/typed/calls.ts';
 import { RefusalError } from '../../client/typed/errors.ts';
-import { provableCalls } from '../../client/typed/provable-calls.ts';
 import { storedJson } from '../../definition/bigints.ts';
 import { checkedValue } from '../../verifier/tables/batch.ts';
 import { catalogued } from '../connection/transaction.ts';
@@ -37,7 +32,7 @@ export type TableCall = Readonly<Record<'id' | 'receipt' | 'dataDir', string | u
   readonly createdMs: number | undefined;
 };
 
-type TransactionCall = TableCall & { readonly kind: 'transaction' | 'scan' };
+type TransactionCall = TableCall & Pick<SingleCall, 'kind'>;
 
 const resumedRefusalWarning =
   'this is the refusal of an earlier attempt; run the command again to make a new one';
@@ -64,37 +59,27 @@ export async function callTransaction(call: TransactionCall) {
   context.output.repeating(
     () => 'With the same --id and --created-ms, a repeat of this command cannot be applied twice.',
   );
-  const { outcome, receipt } = await sendCall(call, { id, createdMs: createdMs! });
+  const { outcome, receipt } = await sendCall(call, { once: { id, createdMs: createdMs! } });
   if (outcome.repeated)
     context.output.note('this id was already applied, so this is its earlier reply');
   await printOutcome(call, outcome, receipt);
 }
 
-/** Sends the call as the typed client does. `receipt` is that of its order, or of its finish. */
-async function sendCall(
+function sendCall(
   { context, session, address, fuel, operation, input, kind }: TransactionCall,
-  once: OnceOptions,
-  ticket?: CallTicket,
-): Promise<{ readonly outcome: OperationOutcome; readonly receipt: Uint8Array }> {
-  const { send } = provableCalls(session, address, { fuel, ticket });
-  let receipt: Uint8Array | undefined;
-  const access: Pick<TableAccess, 'send' | 'finish'> = {
-    send: async (line, options) => {
-      const sent = await send(line, options);
-      receipt = sent.receipt;
-      return sent;
-    },
-    finish: async (scan, deadline) => {
+  protection: Pick<SingleCall, 'once' | 'ticket'>,
+) {
+  return callWithReceipt(session, address, {
+    kind,
+    operation,
+    input,
+    fuel,
+    ...protection,
+    onScanStarted: ({ id }) => {
       context.output.writing(true);
-      context.output.note(`waiting for the scan ${withoutControls(scan.id)}`);
-      const { awaitFinish } = await import('../../client/typed/finish.ts');
-      const finished = await awaitFinish(session, address, scan, deadline);
-      receipt = finished.receipt;
-      return finished;
+      context.output.note(`waiting for the scan ${withoutControls(id)}`);
     },
-  };
-  const sender = kind === 'scan' ? untilFinish(access) : access;
-  return { outcome: await attemptTransaction(sender, operation, input, once), receipt: receipt! };
+  });
 }
 
 /** A ticket protects the call, because an id would limit the length of its reply. */
@@ -109,7 +94,7 @@ async function callWithTicket(call: TransactionCall, folder: TicketFolder) {
     return tickets.set(sent);
   };
   try {
-    const { outcome, receipt } = await sendCall(call, {}, { get: tickets.get, set });
+    const { outcome, receipt } = await sendCall(call, { ticket: { get: tickets.get, set } });
     context.output.writing(true);
     if (repeated && !outcome.ok) context.output.warn(resumedRefusalWarning);
     await printOutcome(call, { ...outcome, repeated }, receipt);
