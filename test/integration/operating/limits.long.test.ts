@@ -15,7 +15,7 @@ test('payments continue after a motion for space and one for tokens', {
   const network = newLedgerNetwork(10);
   const { cli, json, client, firms } = network;
   onTestFinished(network.remove);
-  await network.found('--open --admit --rules 7 --table-bytes 3000', funds);
+  await network.found('--open --admit --table-bytes 3000', funds);
   await Promise.all(founders.map((name) => network.start(name)));
   await network.advances(...founders);
   await network.createTable();

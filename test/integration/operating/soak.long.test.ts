@@ -95,7 +95,6 @@ test('payments apply once, and a network stops growing', async () => {
   const probe = usageProbe();
   const smallWindows = new URL('../../support/soak/small-windows.ts', import.meta.url).href;
   const fleet = await startFleet(4, {
-    rules: 7,
     epochMs: 30_000,
     readyMsMax: 240_000,
     nodeOptions: [...probe.nodeOptions, '--import', smallWindows],

@@ -19,7 +19,7 @@ export type DeploymentOptions = {
   readonly checkouts: readonly string[];
   /** Puts all nodes on the loopback interface of the first host. */
   readonly isLoopback?: boolean;
-  /** The age of the genesis. Before rules 6, the chain makes blocks quickly until its time has caught up. */
+  /** The age of the genesis. */
   readonly ageMs?: number;
   /** The protocol version. Default: that of the first checkout. */
   readonly rules?: number;
