@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { memoryTable } from '../../../node/authoring/memory-table/memory-table.ts';
 import { partCountMax } from '../../../protocol/table/parts/division.ts';
-import { interleave, processor, spread } from '../../support/measure.ts';
+import { interleave } from '../../support/measure.ts';
 import { buildDefinition, createDefinitionTable, type DefinitionSite } from '../definition-site.ts';
 import { openPayments, paymentFlight, type Workload } from '../template-payments.ts';
 import tpccDefinition from '../tpcc/source/program.ts';
@@ -24,17 +24,20 @@ const loopRowCount = 10_000;
 const loopFolder = join(import.meta.dirname, 'loop');
 export const tpccScale = { warehouses: 8, items: 2_000, customers: 100 };
 
-/** The turns of the loop that take `loopMs` of processor time. */
+/**
+ * The turns of the loop that take `loopMs`. It uses the shortest wall times, because the validators are starting
+ * beside it, and their work would count as processor time.
+ */
 async function calibrate(site: DefinitionSite): Promise<number> {
   const turns = 40_000;
   const program = await buildDefinition(site, 'loop', loopFolder);
   const table = await memoryTable(loopDefinition, { program });
-  const { idle, busy } = await interleave(15, {
+  const { idle, busy } = await interleave(40, {
     idle: () => table.work({ id: 'a', turns: 0 }),
     busy: () => table.work({ id: 'a', turns }),
   });
-  const ms = spread(processor(busy)).median - spread(processor(idle)).median;
-  return Math.round((turns * loopMs) / ms);
+  const shortest = (runs: typeof busy): number => Math.min(...runs.map(({ ms }) => ms));
+  return Math.round((turns * loopMs) / (shortest(busy) - shortest(idle)));
 }
 
 async function openLoop(site: DefinitionSite, rowCount: number): Promise<Workload> {
