@@ -46,21 +46,13 @@ type Validators = Pick<Checkout, 'stop'> & {
   readonly directory: string;
 };
 
-/**
- * @param preload - A module that each process imports first.
- * @param rules - Default: those of the checkout.
- */
-export async function startValidators(
-  root: string,
-  count = 4,
-  preload?: URL,
-  rules?: number,
-): Promise<Validators> {
+/** @param preload - A module that each process imports first. */
+export async function startValidators(root: string, count = 4, preload?: URL): Promise<Validators> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-load-'));
   // Each seat has ten ports from here on.
   const port = await freePort();
   for (let left = 10 * count; left > 0; left--) await freePort();
-  const words = `dev --processes --nodes ${count} --epoch 60min --api-port ${port + 2}${rules ? ` --rules ${rules}` : ''}`;
+  const words = `dev --processes --nodes ${count} --epoch 60min --api-port ${port + 2}`;
   const env = { ...process.env };
   if (preload) env.NODE_OPTIONS = `${env.NODE_OPTIONS ?? ''} --import ${preload}`;
   const dev = spawn(

@@ -18,14 +18,10 @@ const keys = nativeKeys(devAccountSeed(0));
 export async function openDefinitionSite(
   versions: SiteVersions,
   cleanup: (() => unknown)[],
-  {
-    count,
-    preload,
-    rules,
-  }: { readonly count?: number; readonly preload?: URL; readonly rules?: number | undefined } = {},
+  { count, preload }: { readonly count?: number; readonly preload?: URL } = {},
 ): Promise<DefinitionSite> {
   const { root } = versions;
-  const { urls, stop, pid, directory } = await startValidators(root, count, preload, rules);
+  const { urls, stop, pid, directory } = await startValidators(root, count, preload);
   cleanup.push(stop);
   return {
     ...versions,

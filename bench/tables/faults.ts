@@ -118,6 +118,7 @@ async function bulkRows(runs: number): Promise<Row[]> {
 export const faultyValidator: Benchmark = {
   name: 'faults',
   question: 'What does a faulty validator cost?',
+  details: /^(?!one )/,
   run: async (effort) => {
     const release = process.env.BENCH_RELEASED;
     const own: RoundFigures[] = [];

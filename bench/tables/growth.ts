@@ -1,6 +1,6 @@
 /**
- * Measures how fast an archive's disk fills under payments: rules 7, against the release in `BENCH_RELEASED`
- * with its default rules. The two networks get the same calls at the same rates, and take turns.
+ * Measures how fast an archive's disk fills under payments, against the release in `BENCH_RELEASED`.
+ * The two networks get the same calls at the same rates, and take turns.
  */
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -76,7 +76,7 @@ async function compactedBytes(copy: string): Promise<number> {
   return bytes;
 }
 
-/** What an archive still has of a store at the end of a year. Under rules 7, it keeps the jobs of groups for 30 days. */
+/** What an archive still has of a store at the end of a year. It keeps the jobs of groups for 30 days. */
 async function keptBytes({ url }: Site, copy: string): Promise<number> {
   const pruned = `${copy}-pruned`;
   cpSync(copy, pruned, { recursive: true });
@@ -149,7 +149,7 @@ export const growth: Benchmark = {
   question: 'How many bytes does each validator of an archive keep and write?',
   run: (effort) =>
     withCleanup(async (cleanup) => {
-      const all: SiteVersions[] = [{ name: 'rules 7', root: packageRoot }];
+      const all: SiteVersions[] = [{ name: 'this checkout', root: packageRoot }];
       const released = process.env.BENCH_RELEASED;
       if (released) all.push({ name: 'the release', root: resolve(released) });
       const sites: Site[] = [];

@@ -1,5 +1,5 @@
 /**
- * Measures scans and scheduled calls on validator processes under rules 8.
+ * Measures scans and scheduled calls on validator processes.
  *
  * Each section has its own network. The program is test/support/tables/coupons/program.ts, and every coupon
  * is checked afterward. The capped validators are those of `parts/parts.ts`.
@@ -49,7 +49,7 @@ function openerAt(url: string, cleanup: ScanCleanup): CouponOpener {
 }
 
 async function fourValidators(cleanup: ScanCleanup): Promise<CouponOpener> {
-  const { urls, stop } = await startValidators(packageRoot, 4, undefined, 8);
+  const { urls, stop } = await startValidators(packageRoot);
   cleanup.push(stop);
   return openerAt(urls[0]!, cleanup);
 }

@@ -17,7 +17,7 @@ import type { GroupLog, GroupResult } from '../../../protocol/table/encoding/ord
 import { toldTerms } from '../../../protocol/table/encoding/orders.ts';
 import { emptyTableList } from '../../../protocol/table/legacy/page.ts';
 import { largeOrderLimits } from '../../../protocol/table/limits.ts';
-import { versions } from './probed-network.ts';
+import { defaultRules } from '../../../protocol/versions.ts';
 
 export type GroupCall = {
   readonly operation: string;
@@ -51,7 +51,7 @@ export function groupOfCalls(state: MemoryState, calls: readonly GroupCall[]): G
     {
       owners: [owner],
       createdMs,
-      ...toldTerms(versions.rules, false),
+      ...toldTerms(defaultRules, false),
       room: largeOrderLimits.rowBytes,
     },
     packs.map((pack) => ({

@@ -11,14 +11,12 @@ import { type DefinitionSite, openDefinitionSite } from '../definition-site.ts';
 import type { ProbeCounts, ProbeOptions, ProbeReport } from './probe.ts';
 import type { Splitting } from './splitting.ts';
 
-export const versions = { name: 'rules 7', root: packageRoot, rules: 7 };
+export const versions = { name: 'this checkout', root: packageRoot };
 
 export type NetworkShape = Pick<ProbeOptions, 'cores'> & {
   readonly seats: number;
   /** For each turn of the pauser, the seats that run in it. Without turns, nothing is paused. */
   readonly turns?: readonly (readonly number[])[];
-  /** Default: the default rules. */
-  readonly rules?: number;
 };
 
 /** Each validator gets a quarter of a core. The empty turn leaves time for the client. */
@@ -60,14 +58,14 @@ function difference(after: ProbeCounts, before: ProbeCounts): ProbeCounts {
 }
 
 export async function openProbedNetwork(
-  { seats, cores, turns, rules }: NetworkShape,
+  { seats, cores, turns }: NetworkShape,
   cleanup: (() => unknown)[],
 ): Promise<ProbedNetwork> {
   const directory = await mkdtemp(join(tmpdir(), 'anwansi-probes-'));
   cleanup.push(() => rm(directory, { recursive: true, force: true }));
   const preload = new URL('probe.ts', import.meta.url);
   preload.searchParams.set('options', JSON.stringify({ directory, cores } satisfies ProbeOptions));
-  const site = await openDefinitionSite(versions, cleanup, { count: seats, preload, rules });
+  const site = await openDefinitionSite(versions, cleanup, { count: seats, preload });
   /** The ledger reads the threshold, so it may change only while no node is about to order a group. */
   const tellAll = async (splitting: Splitting): Promise<ProbeReport[]> => {
     await site.synchronized();
