@@ -32,12 +32,12 @@ test('a first transaction is applied, and a second is refused', async () => {
   expect(await terminal.follow(tutorial)).toBe(5);
 });
 
-test('payments and a bulk operation are split as the tutorial shows, and the receipt is verified', async () => {
+test('payments, a bulk operation and a scan are split as the tutorial shows, and the receipt is verified', async () => {
   const page = 'docs/start/split-a-transition.md';
   // Hashes and draws differ between runs, and a slow validator adds a column.
   const stable = (text: string): string[] =>
     text.split('\n').flatMap((line) => {
-      const step = /^ {2}(split|run|merge|run, merge) +(all|[A-Z](, [A-Z])*( and \d+ more)?) /.exec(
+      const step = /^ {2}(split|run|scan|merge|run, merge) +(all|[A-Z](, [A-Z])*( and \d+ more)?) /.exec(
         line,
       );
       return step ? [`${step[1]} ${step[2]}`] : [line.replace(/bafk\w+| {2}step .*/, '…')];
@@ -51,7 +51,7 @@ test('payments and a bulk operation are split as the tutorial shows, and the rec
     expect(stable(printed), printed).toEqual(expect.arrayContaining(stable(text)));
     count++;
   }
-  expect(count).toBe(3);
+  expect(count).toBe(4);
 });
 
 test('a row and a job are verified, but not with a changed input', async () => {
