@@ -6,6 +6,8 @@ import { howMany, stallText } from '../../client/tables/text.ts';
 
 /** `--json` has the whole input. */
 const shownLengthMax = 80;
+const retryLine =
+  '         an owner can run a failed call again, with `$schedule.retry(id)` of the typed client';
 
 function callText({ id, operation, input }: PlannedCall): string {
   return `${cutText(`${operation} ${JSON.stringify(input)}`, shownLengthMax)}, id "${id}"`;
@@ -27,6 +29,7 @@ function rowLines({ calls, scans, failures }: ScheduleRowsView): readonly string
     ...calls.first.map((one) => `due      ${new Date(one.atMs).toISOString()}  ${callText(one)}`),
     ...scans.first.map((one) => `request  ${callText(one)}`),
     ...failures.first.map((one) => `failed   ${callText(one)}: ${one.cause}: ${one.reason}`),
+    ...(failures.count > 0 ? [retryLine] : []),
   ];
 }
 

@@ -3,7 +3,8 @@
  *
  * The text of a function does not identify it: it can call helpers, and a bundler renames its variables. So both
  * programs run on this computer, and their results are compared. That also works for programs of earlier releases.
- * This file compares migrations and settings, `changed-indexes.ts` the indexes, and `changed-callers.ts` the ids.
+ * This file compares migrations and settings, `changed-indexes.ts` the indexes, `changed-callers.ts` the ids, and
+ * `changed-schedule.ts` the waiting calls.
  */
 import { counted } from '../../base/text.ts';
 import { indexStatePrefix, settingsKey } from '../../definition/keys.ts';
@@ -15,6 +16,7 @@ import { nullIfCallFailed } from '../typed/errors.ts';
 import { askWithRows, readRows } from '../typed/reads.ts';
 import { callerDangers } from './changed-callers.ts';
 import { indexDangers, wrongIndexes } from './changed-indexes.ts';
+import { scheduleDangers } from './changed-schedule.ts';
 import type { SurveyMemory } from './inspect.ts';
 import { firstKeys } from './pieces.ts';
 import type { DeploymentPlan } from './plan.ts';
@@ -165,6 +167,7 @@ export function comparePrograms(
       ...settings.dangers,
       ...streamDangers(version, before, next.outline, survey),
       ...statelessDangers(change),
+      ...(await scheduleDangers(change)),
     ];
     return { steps: [...settings.steps, ...outside], dangers };
   });

@@ -28,7 +28,7 @@ import {
 } from '../../verifier/tables/batch.ts';
 import { TableError } from '../../verifier/tables/error.ts';
 import type { ReadableVersion, ReadPoint, TableAccess, TableReadOptions } from './access.ts';
-import { callFailed, RefusalError } from './errors.ts';
+import { callFailed, nullIfCallFailed, RefusalError } from './errors.ts';
 import { type RowStandIns, rowStandIns } from './stand-ins.ts';
 
 /** The rows that the scouting runs of one query may invent. Each is then fetched, perhaps in vain. */
@@ -225,6 +225,30 @@ export async function askWithRows<Value>(
   const ran = await runTask(sandbox, { ...task, knownRows }, rows);
   if (ran.result.end === 'done') rows.write(ran.result.changes);
   return lines.map(({ key }, at) => replyOf(key, ran, at) as Value);
+}
+
+/** Runs messages in any program on an empty table. Returns the refusal of each, or null. */
+export async function refusalsWithoutRows(
+  version: ReadableVersion,
+  sandbox: TableSandbox,
+  writer: string,
+  lines: readonly TableMessage[],
+): Promise<(RefusalError | null)[]> {
+  // A missing row can lead an operation in a circle, which only fuel ends.
+  const task = { ...taskOf(version, writer, lines), fuel: scoutingFuel };
+  const ran = await runTask(
+    sandbox,
+    task,
+    hostRowsOf(() => []),
+  );
+  return lines.map(({ key }, at) => {
+    try {
+      replyOf(key, ran, at);
+      return null;
+    } catch (error) {
+      return error instanceof RefusalError ? error : nullIfCallFailed(error);
+    }
+  });
 }
 
 /**

@@ -139,11 +139,19 @@ test('a refused finish is thrown and listed, until an owner retries it', async (
   expect(out).toContain('7 scheduled calls, 0 requested scans, 1 failure');
   expect(out.match(/^due .* ping null/gm)).toHaveLength(5);
   expect(out).toContain(`id "${failure!.id}": refused: no: closed`);
+  expect(out).toContain('$schedule.retry(id)');
   await table.put([{ id: ['gate', 0], value: { bank: 'south', units: 0 } }]);
   await table.$schedule.retry(failure!.id);
   await until('the retry', async () => (await table.$schedule.list()).calls.length === 7, waitMs);
   expect((await table.$schedule.failures()).calls).toEqual([]);
   await expect(table.$schedule.dismiss(failure!.id)).rejects.toMatchObject({ refusal: 'no-row' });
+});
+
+test('a deployment that would strand the waiting calls is refused', async () => {
+  const other = await buildDefinition('lines.ts');
+  await expect(tables.configure(address, { program: other })).rejects.toThrow(
+    '7 waiting calls of ping would fail; keep that transaction',
+  );
 });
 
 test('a repeat finds its finish behind later ones, and believes no other receipt', async () => {

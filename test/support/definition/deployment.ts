@@ -100,6 +100,8 @@ export async function deploymentScene(first: TableDefinition, otherOwners: Uint8
     deploy,
     edit,
     plan: prepare,
+    /** From now on, a requested scan does not run. */
+    holdScans: () => void state.schedule.holds.add({}),
     /** As `table configure --unchecked` does, without any check. */
     install: async (definition: TableDefinition) => {
       state.program = await programOf(definition);
