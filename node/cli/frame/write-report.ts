@@ -22,7 +22,7 @@ export type WriteNotes = {
 const unsafeAdvice =
   'A repeat of this command can apply the write again, so check what this attempt did before you try again.';
 const earlierAdvice =
-  'This attempt sent nothing. If it is a retry, keep its options and its data directory when you try again.';
+  'This attempt sent nothing, so only an earlier one can be applied. If it is a retry, keep its options and its data directory when you try again.';
 
 export function withWriteReport(output: OutputFrame): OutputFrame & WriteNotes {
   let fate: Parameters<WriteNotes['writing']>[0] = null;

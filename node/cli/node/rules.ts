@@ -2,7 +2,6 @@
 
 import { hex } from '../../../protocol/bytes.ts';
 import { nullIfError, ProtocolError } from '../../../protocol/errors.ts';
-import { readinessTexts } from '../../api-schema/readiness-text.ts';
 import { poll } from '../../base/async.ts';
 import { nativeKeys } from '../../base/crypto.ts';
 import { operatorPaths } from '../../base/paths.ts';
@@ -12,9 +11,9 @@ import { genesisOf } from '../../validator/operator/genesis.ts';
 import { readKey } from '../../validator/operator/keys.ts';
 import { nodeOptions, openClient, toCliError } from '../connection/connect.ts';
 import { dataDirectory, dataDirOption, ownNodeOptions } from '../connection/data-directory.ts';
-import { turnText } from '../connection/print-seats.ts';
 import { type Context, defineCommand } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
+import { ownText, rulesLines } from './rules-lines.ts';
 
 /**
  * How many times to poll a running node until it has read the file, and the interval in milliseconds.
@@ -66,7 +65,7 @@ export const nodeRules = defineCommand({
     const kept = [`this node ${ownText(requested)}`];
     output.result(
       { ...(seen === null ? {} : rulesData(seen)), own: requested },
-      (seen === null ? kept : rulesLines(seen)).join('\n'),
+      (seen === null ? kept : rulesLines(seen, requested)).join('\n'),
     );
   },
 });
@@ -134,35 +133,4 @@ async function takenUp(
 
 function rulesData({ version, epoch: { rules, ends } }: SeenRules) {
   return { ...rules, version, begins: ends };
-}
-
-function ownText(version: number | null): string {
-  return version === null ? 'is ready for no other rules' : `is ready for rules ${version}`;
-}
-
-function rulesLines({ version, epoch }: SeenRules): readonly string[] {
-  const { number, rules, ends, own, seats } = epoch;
-  const first = `rules     ${version}`;
-  if (rules === undefined)
-    return [`${first}; this node runs a release that cannot change them: upgrade and restart it`];
-  const texts = readinessTexts(epoch);
-  const nobody = `no seat; ${rules.needed} of ${rules.seats} are needed to change the rules`;
-  const isSeated = seats.some(({ key }) => key === own);
-  const requested = rules.own !== null && rules.own > version ? rules.own : null;
-  const lacks = rules.ready.some((one) => one.version > rules.latest);
-  const when =
-    rules.epoch === number
-      ? 'as soon as enough seats are ready'
-      : turnText({ epoch: rules.epoch, time: ends });
-  return [
-    `${first}; the node supports 1 to ${rules.latest}`,
-    ...(texts.length === 0 ? [nobody] : texts).map((text) => `ready     ${text}`),
-    `this node ${isSeated ? ownText(requested) : 'has no seat, and follows what the seats decide'}`,
-    `next      the rules can change ${when}`,
-    ...(lacks
-      ? [
-          'warning   this node stops if the network adopts a version that it does not support: upgrade it',
-        ]
-      : []),
-  ];
 }

@@ -43,7 +43,7 @@ const messages = {
     if (from === to) return `this network has run rules ${to} since its start`;
     if (possible.length === 0)
       return `this software has no upgrade for a running network of protocol version ${from}`;
-    return `with this software a network of rules ${from} can change to rules ${possible.join(' or ')}, not to ${to}`;
+    return `with this software a network that began with rules ${from} can change to rules ${possible.join(' or ')}, not to ${to}`;
   },
   VALIDATOR_FILE_MALFORMED: (detail: { file: string; reason: string }) =>
     `${detail.file} is not a valid validator.json file: ${detail.reason}`,

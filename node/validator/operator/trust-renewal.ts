@@ -77,7 +77,7 @@ async function renew(node: AnwansiNode, file: string, log: Log): Promise<void> {
     else
       log.warn(
         { file, confirmedEpoch: confirmed.epoch },
-        'the trust file is unconfirmed, because this node lacks the blocks since its last confirmed epoch; verify a recent receipt from another operator with --renew --confirm',
+        'the trust file is unconfirmed, because this node lacks the blocks since its last confirmed epoch; get a recent receipt from another operator, and run `anwansi verify RECEIPT --trust FILE --renew --confirm`',
       );
   }
   if (later !== trust) await writeWhole(file, formatTrust(later));
