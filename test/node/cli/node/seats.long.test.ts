@@ -124,7 +124,7 @@ test('a seat can be requested, transferred, rekeyed and given up', async () => {
 
   await until(({ number }) => number > 0);
   const short = await run('node join --data-dir a --key-file owner.key --bond 9000');
-  expect(short.err).toContain('has 9000 tokens and needs 9001');
+  expect(short.err).toContain('has 9000 tokens and needs 9005');
   // The owner does not need the validator's key, and the validator does not need the owner's.
   await done(`node offer --data-dir a --owner 0x${owner.toUpperCase()}`);
   const taken = await run('node join --offer offer.json --key-file other.key');
@@ -142,7 +142,7 @@ test('a seat can be requested, transferred, rekeyed and given up', async () => {
   expect(joined).toMatchObject({
     owner,
     bond: '2000',
-    price: '1',
+    price: '5',
     joins: { epoch: expect.any(Number) },
   });
   const again = await run('node join --data-dir a --key-file owner.key');
@@ -150,7 +150,7 @@ test('a seat can be requested, transferred, rekeyed and given up', async () => {
   expect(await done(`account show ${owner}`)).toMatchObject({ owns: [{ key, bond: '2000' }] });
   const seated = await until(({ seats }) => seats[4]?.seat === 4);
   expect([seated.number, seated.seats[4]!.key]).toEqual([joins.epoch, key]);
-  expect(await done(`account show ${owner}`)).toMatchObject({ tokens: '6999', seats: [4] });
+  expect(await done(`account show ${owner}`)).toMatchObject({ tokens: '6995', seats: [4] });
 
   const { key: other } = await done('account show --key-file other.key');
   await done(`account send --to ${other} --tokens 100`);
