@@ -11,7 +11,7 @@ const house = await openTable(definition, {
 await house.found(house.$writer!);
 await house.admit({ key: house.$writer!, bank: 'north' });
 await house.addIssuer({ id: 'acme', agent: 'north' });
-await house.fund({ account: 'acme', amount: 10n ** 20n });
+await house.fund({ account: 'acme', amount: 10n ** 12n });
 const datesMs = [1, 2, 3, 4, 5].map((minutes) => Date.now() + minutes * 60_000);
 const terms = { issuer: 'acme', face: 100_000n, couponBps: 250, datesMs };
 await house.issue({ isin: 'B1', account: 'north.0', units: 1_000, ...terms });
