@@ -60,12 +60,12 @@ export async function accountKey(
   text: string,
   genesis: Pick<Genesis, 'seats'>,
 ): Promise<Uint8Array> {
-  const [, index] = /^dev(\d)$/.exec(text) ?? [];
-  if (index !== undefined) {
+  const devKey = devKeyNamed(text);
+  if (devKey !== null) {
     // The private key of a dev account is public, so on other networks anyone could take its tokens.
     if (!isDevGenesis(genesis))
       throw usageError(`${text} exists only on development networks`, 'Give a public key.');
-    return nativeKeys(devAccountSeed(Number(index))).publicKey;
+    return devKey;
   }
   const key = savedBytes(text, publicKeyBytes);
   if (key === null) throw usageError(notAKey(text), `Expected ${keyForms}.`);
@@ -74,6 +74,12 @@ export async function accountKey(
     `${text} is not a valid account key`,
     'Check it for typos, and make sure that it is a public key, not an address or id.',
   );
+}
+
+/** The public key of `dev0` to `dev9`, or null for any other text. */
+export function devKeyNamed(text: string): Uint8Array | null {
+  const [, index] = /^dev(\d)$/.exec(text) ?? [];
+  return index === undefined ? null : nativeKeys(devAccountSeed(Number(index))).publicKey;
 }
 
 /** Explains why a string is not a key. An invitation is a secret, so it is not echoed. */

@@ -1,6 +1,7 @@
 /** The options `--at` and `--mirror`, with which a command reads an earlier version. */
 
 import { existsSync } from 'node:fs';
+import { hex } from '../../../protocol/bytes.ts';
 import { looksLikeTime, safeNumber } from '../../base/printed-values.ts';
 import { bareDigits } from '../../base/saved-text.ts';
 import { withoutRepeats } from '../../base/text.ts';
@@ -8,6 +9,7 @@ import type { TableSession } from '../../client/tables/session.ts';
 import type { ArchivedVersion } from '../../mirror/archive.ts';
 import type { MirrorDatabase } from '../../mirror/database.ts';
 import type { MirrorEntry } from '../../mirror/schema.ts';
+import { devKeyNamed } from '../account/keys.ts';
 import type { Context } from '../frame/command.ts';
 import { usageError } from '../frame/error.ts';
 import { readTrust } from '../verify/read-proof.ts';
@@ -104,7 +106,10 @@ export async function inMirror<T>(
   const { findEntry } = await import('../../mirror/schema.ts');
   const database = await databaseOpener(mirror, 'read', context)();
   try {
-    const table = given.replace(/^[^/]+(?=\/)/, bareDigits);
+    const table = given.replace(/^[^/]+(?=\/)/, (owner) => {
+      const devKey = devKeyNamed(owner);
+      return devKey === null ? bareDigits(owner) : hex(devKey);
+    });
     const entry = await findEntry(database, table);
     const result = await work(database, entry);
     // Anyone can give a table this name.

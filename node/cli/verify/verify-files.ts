@@ -62,7 +62,7 @@ export async function readSideFiles({
   if (table === undefined && rows.length > 0)
     throw usageError(
       '--rows needs --table',
-      'Give --table RECEIPT.table, which was saved beside the receipt.',
+      'For a job, give --table RECEIPT.table, which was saved beside its receipt. To repeat a scan, leave out --rows: --reexecute fetches them from a node.',
     );
   return {
     file: await findLinkedFiles(file),

@@ -320,7 +320,7 @@ describe.each(['SQLite', ...(lacksPostgres ? [] : ['PostgreSQL']), 'a node'])('f
 });
 
 test('the text names the call and the caller, and has no control characters', async () => {
-  const { out, err } = await command('table history book --mirror book.db', keys[2]!);
+  const { out, err } = await command('table history dev0/book --mirror book.db', keys[2]!);
   const { version } = callsWith('funds')[0]!;
   expect(out).toMatch(
     new RegExp(
