@@ -37,9 +37,10 @@ test('payments, a bulk operation and a scan are split as the tutorial shows, and
   // Hashes and draws differ between runs, and a slow validator adds a column.
   const stable = (text: string): string[] =>
     text.split('\n').flatMap((line) => {
-      const step = /^ {2}(split|run|scan|merge|run, merge) +(all|[A-Z](, [A-Z])*( and \d+ more)?) /.exec(
-        line,
-      );
+      const step =
+        /^ {2}(split|run|scan|group|merge|run, merge) +(all|[A-Z](, [A-Z])*( and \d+ more)?) /.exec(
+          line,
+        );
       return step ? [`${step[1]} ${step[2]}`] : [line.replace(/bafk\w+| {2}step .*/, '…')];
     });
   let count = 0;
